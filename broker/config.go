@@ -185,6 +185,7 @@ type Logins struct {
 	Chain, WebChain []auth.Step
 	Remember        time.Duration
 	CertificateName func(*x509.Certificate) (string, error)
+	WebCertificate  func(shown []*x509.Certificate) error
 	WithoutBasic    bool
 	Validate        func(password string) error
 	Opened          auth.Opened

@@ -45,6 +45,8 @@ type Authority struct {
 	Allowed []string
 	// CertificateName returns the user name for a certificate, for the mechanism EXTERNAL. Default: DistinguishedName.
 	CertificateName func(*x509.Certificate) (string, error)
+	// WebCertificate rejects a verified certificate that must not log in over HTTP; with ErrNoCredentials it is ignored. nil: all may.
+	WebCertificate func(shown []*x509.Certificate) error
 	// WithoutBasic rejects HTTP basic authentication, except for the operator.
 	WithoutBasic bool
 	// Validate rejects a new password that is too weak. nil: all are accepted.

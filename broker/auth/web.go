@@ -34,7 +34,21 @@ func (a *Authority) Request(r *http.Request, peer net.Addr, vhost string) (Princ
 	if header != "" || r.Header.Get("Sec-Fetch-Site") == "cross-site" || r.TLS == nil || len(r.TLS.VerifiedChains) == 0 || !a.Offers(External) {
 		return Principal{}, ErrNoCredentials
 	}
-	p, err := a.certified(peer, r.TLS, a.webChain())
+	return a.certifiedOverHTTP(peer, r.TLS)
+}
+
+func (a *Authority) certifiedOverHTTP(peer net.Addr, state *tls.ConnectionState) (p Principal, err error) {
+	if a.WebCertificate != nil {
+		err = a.WebCertificate(state.PeerCertificates)
+	}
+	switch {
+	case errors.Is(err, ErrNoCredentials):
+		return p, err
+	case err != nil:
+		err = Refused("AMQP would not accept the certificate (see management.certificate_login): " + err.Error())
+	default:
+		p, err = a.certified(peer, state, a.webChain())
+	}
 	a.overWeb.note(err)
 	if err != nil {
 		a.record(p, peer, External, err)

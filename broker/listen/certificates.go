@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,6 +48,7 @@ type Certificates struct {
 	identity Identity
 	failed   func(error)
 	current  atomic.Pointer[tls.Config]
+	contents atomic.Pointer[contents]
 	signers  atomic.Pointer[x509.CertPool] // the CAs, if Identity.Trusts is used in addition to them
 
 	mu     sync.Mutex // guards what follows
@@ -55,6 +57,9 @@ type Certificates struct {
 	seen   [sha256.Size]byte
 	broken bool // the contents that seen hashes were unusable
 }
+
+// contents are the server's own certificates with their intermediates, and those of the CA file.
+type contents struct{ own, known []*x509.Certificate }
 
 // lookEvery is the minimum interval between checks of the files. Handshakes trigger the checks.
 const lookEvery = time.Second
@@ -78,19 +83,19 @@ func (c *Certificates) warn(now time.Time) {
 	if c.failed == nil || now.Sub(c.warned) < warnEvery {
 		return
 	}
-	for _, pair := range c.current.Load().Certificates {
-		begin, end := pair.Leaf.NotBefore, pair.Leaf.NotAfter
+	for _, own := range c.contents.Load().own {
+		begin, end := own.NotBefore, own.NotAfter
 		if end.Sub(now) > end.Sub(begin)/10 {
 			continue
 		}
 		c.warned = now
-		c.failed(fmt.Errorf("the certificate of %s is good until %s: then clients refuse it", pair.Leaf.Subject, end.UTC().Format(time.RFC3339)))
+		c.failed(fmt.Errorf("the certificate of %s is good until %s: then clients refuse it", own.Subject, end.UTC().Format(time.RFC3339)))
 	}
 }
 
 // Reload reads the files again.
 func (c *Certificates) Reload() error {
-	config, err := c.identity.load()
+	config, known, err := c.identity.load()
 	if err != nil {
 		return err
 	}
@@ -104,14 +109,16 @@ func (c *Certificates) Reload() error {
 	if c.identity.Trusts != nil {
 		c.useTrustStore(config)
 	}
+	c.contents.Store(&contents{ownChains(config), known})
 	c.current.Store(config)
 	return nil
 }
 
-// Expiry returns the earliest expiry time of the certificates.
+// Expiry returns the earliest expiry time of the certificates, including intermediates and CAs.
 func (c *Certificates) Expiry() (first time.Time) {
-	for _, pair := range c.current.Load().Certificates {
-		if end := pair.Leaf.NotAfter; first.IsZero() || end.Before(first) {
+	all := c.contents.Load()
+	for _, one := range slices.Concat(all.own, all.known) {
+		if end := one.NotAfter; first.IsZero() || end.Before(first) {
 			first = end
 		}
 	}
@@ -148,12 +155,12 @@ func (i Identity) sum() [sha256.Size]byte {
 	return pemfile.Sum(files...)
 }
 
-func (i Identity) load() (*tls.Config, error) {
+func (i Identity) load() (*tls.Config, authorities, error) {
 	config := &tls.Config{MinVersion: max(i.Least, tls.VersionTLS12), MaxVersion: i.Most, CipherSuites: i.Ciphers, SessionTicketsDisabled: i.Whole}
 	for _, p := range append([]Pair{i.Pair}, i.Others...) {
 		pair, err := p.Load(i.Password)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		config.Certificates = append(config.Certificates, pair)
 	}
@@ -161,10 +168,10 @@ func (i Identity) load() (*tls.Config, error) {
 	if i.Authorities != "" {
 		text, err := pemfile.Read(i.Authorities)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if config.ClientCAs, err = pemfile.Pool(i.Authorities, text); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		known = parseAuthorities(text)
 		known.complete(config.Certificates)
@@ -175,11 +182,11 @@ func (i Identity) load() (*tls.Config, error) {
 	switch {
 	case i.Trusts != nil: // see Certificates.useTrustStore
 	case i.Verify && i.Authorities == "":
-		return nil, errors.New("to check clients' certificates there must be authorities to trust (cacertfile)")
+		return nil, nil, errors.New("to check clients' certificates there must be authorities to trust (cacertfile)")
 	case i.Verify && i.Require:
 		config.ClientAuth = tls.RequireAndVerifyClientCert
 	case i.Verify:
 		config.ClientAuth = tls.VerifyClientCertIfGiven
 	}
-	return config, nil
+	return config, known, nil
 }

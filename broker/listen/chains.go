@@ -70,3 +70,37 @@ func (i Identity) checkChains(state tls.ConnectionState, known authorities) erro
 	}
 	return err
 }
+
+// verifyClient returns the chains from a client's certificate to one of the roots.
+func verifyClient(shown []*x509.Certificate, roots *x509.CertPool) ([][]*x509.Certificate, error) {
+	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	for _, above := range shown[1:] {
+		options.Intermediates.AddCert(above)
+	}
+	return shown[0].Verify(options)
+}
+
+// Admits returns the error with which a handshake would fail for a client that shows these certificates, of which there is at least one.
+func (c *Certificates) Admits(shown []*x509.Certificate) (err error) {
+	c.reloadIfChanged()
+	config, state := c.current.Load(), tls.ConnectionState{PeerCertificates: shown}
+	if c.identity.Verify && c.identity.Trusts == nil {
+		state.VerifiedChains, err = verifyClient(shown, config.ClientCAs)
+	}
+	if err != nil || config.VerifyConnection == nil {
+		return err
+	}
+	return config.VerifyConnection(state)
+}
+
+// ownChains returns the certificates that the server shows, with their intermediates.
+func ownChains(config *tls.Config) (all []*x509.Certificate) {
+	for _, pair := range config.Certificates {
+		for _, der := range pair.Certificate {
+			if c, err := x509.ParseCertificate(der); err == nil {
+				all = append(all, c)
+			}
+		}
+	}
+	return all
+}

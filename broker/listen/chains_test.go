@@ -60,3 +60,18 @@ func TestAnIntermediateInTheFileOfAuthoritiesCanBeRevoked(t *testing.T) {
 		}
 	}
 }
+
+// TestTheExpiryIsThatOfAnyCertificate, in the server's chain or among the authorities.
+func TestTheExpiryIsThatOfAnyCertificate(t *testing.T) {
+	root := newAuthority(t)
+	server := root.pair("server", "server.test", 2)
+	brief, _ := root.sign(&x509.Certificate{SerialNumber: big.NewInt(3), NotAfter: time.Now().Add(time.Minute), IsCA: true, BasicConstraintsValid: true}, "brief")
+	for where, identity := range map[string]Identity{
+		"the chain":       {Pair: Pair{root.bundle("server.pem", "brief.pem"), server.Key}},
+		"the authorities": {Pair: server, Authorities: root.file("brief.pem")},
+	} {
+		if end := certificates(t, identity).Expiry(); !end.Equal(brief.NotAfter) {
+			t.Errorf("one in %s ends at %v, and the expiry is %v", where, brief.NotAfter, end)
+		}
+	}
+}

@@ -26,11 +26,7 @@ func (c *Certificates) useTrustStore(config *tls.Config) {
 // chains returns the chains from a client's certificate to a CA. A directly trusted certificate is a chain by itself, if it is currently
 // valid and has no known CA.
 func (c *Certificates) chains(shown []*x509.Certificate) ([][]*x509.Certificate, error) {
-	options := x509.VerifyOptions{Roots: c.signers.Load(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	for _, above := range shown[1:] {
-		options.Intermediates.AddCert(above)
-	}
-	chains, err := shown[0].Verify(options)
+	chains, err := verifyClient(shown, c.signers.Load())
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) && c.identity.Trusts(shown[0]) {
 		return [][]*x509.Certificate{shown[:1]}, nil
 	}

@@ -123,7 +123,7 @@ var nodeSettings = []Setting{
 	{Name: "ssl_options", Kind: Choice, Choices: []string{"none"}, Text: "none: no TLS options"},
 	{Name: "ssl_options.cacertfile", Also: []string{"RABBITMQ_SSL_CACERTFILE"}, Text: "PEM file of the CAs whose client certificates are trusted, and of the server certificate's intermediate CAs"},
 	{Name: "ssl_options.certfile", Also: []string{"RABBITMQ_SSL_CERTFILE"}, Text: "PEM file of the server certificate and its chain; reloaded when it changes"},
-	{Name: "ssl_options.keyfile", Also: []string{"RABBITMQ_SSL_KEYFILE"}, Text: "PEM file of the certificate's private key"},
+	{Name: "ssl_options.keyfile", Also: []string{"RABBITMQ_SSL_KEYFILE"}, Text: "PEM file of the certificate's private key; default: the certfile"},
 	{Name: "ssl_options.password", Secret: true, Text: "password of encrypted private keys"},
 	{Name: "ssl_options.verify", Also: []string{"RABBITMQ_SSL_VERIFY"}, Kind: Choice, Choices: verify, Default: "verify_none", Text: "verify_peer: verify client certificates"},
 	{Name: "ssl_options.fail_if_no_peer_cert", Also: []string{"RABBITMQ_SSL_FAIL_IF_NO_PEER_CERT"}, Kind: Boolean, Default: "false", Text: "with verify_peer: refuse clients that have no certificate"},

@@ -100,6 +100,8 @@ var loginSettings = slices.Concat([]Setting{
 		}, Text: "how new passwords are validated"},
 	{Name: "credential_validator.min_length", Kind: Number, Default: "5", Text: "minimum length of a password in bytes, with min_password_length"},
 	{Name: "credential_validator.regexp", Kind: Pattern, Text: "pattern that a password must match, with password_regexp"},
+	{Name: "management.certificate_login", Kind: Choice, Choices: []string{"as_amqp", "any", "none"}, Default: "as_amqp",
+		Text: "which client certificates log in to the HTTP API if EXTERNAL is offered: those that AMQP accepts too, any that the API's listener accepts, or none"},
 	{Name: "management.disable_basic_auth", Kind: Boolean, Default: "false", Text: "the HTTP API accepts only tokens and certificates, not passwords"},
 
 	{Name: "management.oauth_enabled", Kind: Boolean, Default: "false", Text: "offer OAuth 2 login on the web page, through /api/auth. The API accepts tokens in any case"},

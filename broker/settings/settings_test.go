@@ -154,7 +154,7 @@ func TestImpossibleValuesSayWhere(t *testing.T) {
 		"listeners.tcp.default = 70000":                "ports are 0 to 65535",
 		"proxy_protocol_trusted = 10.0.0.0/8,everyone": "neither an address nor a network",
 		"default_permissions.read = (":                 "no regular expression",
-		"ssl_options.certfile = /x":                    "go together",
+		"ssl_options.keyfile = /x":                     "go together",
 		"ssl_options.versions.1 = tls":                 "none of tlsv1.2",
 		"vm_memory_high_watermark.relative = 60":       "more than all there is",
 		"vm_memory_high_watermark.relative = 101%":     "more than all there is",

@@ -236,12 +236,8 @@ func (v *Values) checkConsistency() error {
 	if v.Size("max_message_size") > largestMessage {
 		return refuse("max_message_size", "is too high, the most is 536870912")
 	}
-	if (v.Text("ssl_options.certfile") == "") != (v.Text("ssl_options.keyfile") == "") {
-		key := "ssl_options.certfile"
-		if v.Text(key) == "" {
-			key = "ssl_options.keyfile"
-		}
-		return refuse(key, "a certificate and its private key go together")
+	if v.Text("ssl_options.certfile") == "" && v.Text("ssl_options.keyfile") != "" {
+		return refuse("ssl_options.keyfile", "a certificate and its private key go together")
 	}
 	if v.Said("default_user") && v.Text("default_user") == "" {
 		return refuse("default_user", "is empty; without it the first user is guest")

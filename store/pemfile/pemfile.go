@@ -7,6 +7,7 @@ package pemfile
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -83,8 +84,10 @@ func Pool(file string, text []byte) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// Pair reads a certificate chain and its private key. open decrypts the text of the key; nil: it is not encrypted.
+// Pair reads a certificate chain and its private key, which is in certFile too if keyFile is "". open decrypts the text of the key; nil: it
+// is not encrypted.
 func Pair(certFile, keyFile string, open func([]byte) ([]byte, error)) (tls.Certificate, error) {
+	keyFile = cmp.Or(keyFile, certFile)
 	cert, err := Read(certFile)
 	if err != nil {
 		return tls.Certificate{}, err

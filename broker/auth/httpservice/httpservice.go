@@ -143,6 +143,8 @@ func (s *Service) ask(ctx context.Context, path string, form parameters) (tags [
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s breaks off: %w", path, err)
+	case answer.StatusCode == http.StatusForbidden: // as a failure it would leave connected clients their permissions
+		return nil, auth.Refused(path + " answers " + answer.Status)
 	case answer.StatusCode != http.StatusOK && answer.StatusCode != http.StatusCreated:
 		return nil, fmt.Errorf("%s answers %s", path, answer.Status)
 	}

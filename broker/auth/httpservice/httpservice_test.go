@@ -1,6 +1,7 @@
 package httpservice
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -53,6 +54,17 @@ func TestAKeptAliveConnectionThatCloses(t *testing.T) {
 			if err != nil || !slices.Equal(account.Tags, []string{"administrator"}) {
 				t.Fatalf("POST %t: %+v, %v", post, account, err)
 			}
+		}
+	}
+}
+
+// TestStatus403IsARefusal, which takes permissions from connected clients. Other statuses are failures, which do not.
+func TestStatus403IsARefusal(t *testing.T) {
+	for status, refused := range map[int]bool{http.StatusForbidden: true, http.StatusServiceUnavailable: false} {
+		service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		_, err := New(Config{User: service.URL}).Login(t.Context(), &auth.Credentials{User: "u", Password: "p"})
+		if service.Close(); err == nil || errors.Is(err, auth.ErrRefused) != refused {
+			t.Errorf("%d: %v", status, err)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/listen"
 	"github.com/warrenmq/warren/broker/revocation"
 	"github.com/warrenmq/warren/broker/settings"
@@ -64,6 +65,19 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 		return nil, fmt.Errorf("TLS: %s", strings.TrimPrefix(err.Error(), "tls: "))
 	}
 	return loaded, nil
+}
+
+// webCertificate returns the check of a certificate that logs in over HTTP. A web listener may trust other CAs than AMQP's does, and may
+// not look for revocations: under RabbitMQ its certificates only admit a connection.
+func webCertificate(v *settings.Values, amqp []listen.Spec) func([]*x509.Certificate) error {
+	at := slices.IndexFunc(amqp, func(s listen.Spec) bool { return s.TLS != nil })
+	switch choice := v.Text("management.certificate_login"); {
+	case choice == "none":
+		return func([]*x509.Certificate) error { return auth.ErrNoCredentials }
+	case choice == "any" || at < 0:
+		return nil
+	}
+	return amqp[at].TLS.Admits
 }
 
 // revocations returns the revocation check for clients' certificates, nil if it is off. The sources are those of the first prefix that has any.

@@ -76,6 +76,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	if c.Listeners, err = listeners(v, trusted, failed); err != nil {
 		return c, err
 	}
+	c.Logins.WebCertificate = webCertificate(v, c.Listeners)
 	c.ManagementPrefix = PathPrefix(v)
 	if c.ManagementRules, err = managementRules(v, failed); err != nil {
 		return c, err
@@ -89,7 +90,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	}
 	c.Metrics, err = webListeners(v, &metricsKeys, failed)
 	c.MetricsIfFree = !v.Said("metrics_listen") && !v.Said("metrics_listen_tls") && !v.Said("prometheus.tcp.listener") &&
-		!saidAny(v, "prometheus.tcp") && !saidAny(v, "prometheus.ssl")
+		!saidAny(v, "prometheus.tcp") && !saidAny(v, "prometheus.ssl") && !v.Said("prometheus.ssl.certfile")
 	return c, err
 }
 
@@ -323,9 +324,9 @@ func webAddresses(v *settings.Values, ours, kind, port string) []string {
 		return nil
 	case v.Said(ours):
 		return v.Addresses(ours)
-	case listener != "" || saidAny(v, kind):
+	case listener != "" || saidAny(v, kind) || v.Said(kind+".certfile"):
 		return []string{net.JoinHostPort(cmp.Or(v.Text(kind+".ip"), listener), cmp.Or(v.Text(kind+".port"), port))}
-	case plain && saidAny(v, base+".ssl"):
+	case plain && (saidAny(v, base+".ssl") || v.Said(base+".ssl.certfile") && !v.Said(ours+"_tls")):
 		return nil // over TLS only
 	}
 	list := v.Addresses(ours)

@@ -30,7 +30,7 @@ func readTLSParams(v *settings.Values, prefixes ...string) (s tlsParams, err err
 		}
 		return "", nil
 	}
-	_, names := first(".versions.$n")
+	from, names := first(".versions.$n")
 	for _, name := range names {
 		version := versions[name]
 		s.least, s.most = min(cmp.Or(s.least, version), version), max(s.most, version)
@@ -44,6 +44,9 @@ func readTLSParams(v *settings.Values, prefixes ...string) (s tlsParams, err err
 		wanted[i] = strings.ToUpper(wanted[i])
 	}
 	if err := s.narrow(wanted); err != nil {
+		if from != "" && from != prefix { // what is inherited contradicts the listener's own settings
+			return readTLSParams(v, prefixes[0])
+		}
 		return s, fmt.Errorf("%s.ciphers: %w", prefix, err)
 	}
 	return s, nil

@@ -94,7 +94,7 @@ func (cl *client) secure(flags map[string]string) error {
 		}
 	}
 	if file := flags["cert"]; file != "" {
-		pair, err := pemfile.Pair(file, cmp.Or(flags["key"], file), nil)
+		pair, err := pemfile.Pair(file, flags["key"], nil)
 		if err != nil {
 			return err
 		}

@@ -53,7 +53,7 @@ func connect(c *call) (*client, error) {
 // errAddress does not quote the address, which may hold a password.
 var errAddress = fail(exitUsage, "the address is not of the form http://user:password@host:15672")
 
-// newClient returns a TCP client for an address such as http://user:password@host:15672.
+// newClient returns a TCP client for an address such as http://user:password@host:15672. The query may name files for TLS.
 func newClient(address string, timeout time.Duration) (*client, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -63,7 +63,10 @@ func newClient(address string, timeout time.Duration) (*client, error) {
 	if cl.user == nil {
 		cl.user = url.UserPassword("guest", "guest")
 	}
-	return cl, nil
+	if q := u.Query(); len(q) > 0 {
+		err = cl.secure(map[string]string{"ca": q.Get("cacertfile"), "cert": q.Get("certfile"), "key": q.Get("keyfile")})
+	}
+	return cl, err
 }
 
 // socketClient returns a client that uses a unix socket.
