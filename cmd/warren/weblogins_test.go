@@ -89,6 +89,11 @@ prometheus.ssl.certfile = PAIR
 	if list := configured(t, settings.Sources{}, lines+"management_listen_tls = 127.0.0.1:1").Management; len(list) != 2 || list[1].Address != "127.0.0.1:1" {
 		t.Errorf("an address for TLS does not add to the plain one: %+v", list)
 	}
+	for address, want := range map[string]int{"127.0.0.1:1": 1, "": 0} {
+		if list := configured(t, settings.Sources{Flags: map[string]string{"management_listen": address}}, lines).Management; len(list) != want {
+			t.Errorf("a certificate opens a port beside management_listen = %q: %+v", address, list)
+		}
+	}
 }
 
 // TestToolsShowACertificate that the address names.

@@ -319,14 +319,18 @@ func webAddresses(v *settings.Values, ours, kind, port string) []string {
 	if kind == "prometheus.tcp" {
 		listener = v.Text("prometheus.tcp.listener")
 	}
-	switch base, plain := strings.CutSuffix(kind, ".tcp"); {
+	base, plain := strings.CutSuffix(kind, ".tcp")
+	own := strings.TrimSuffix(ours, "_tls")
+	// A certificate asks for TLS on RabbitMQ's port, unless Warren's own settings say where to listen.
+	certified := v.Said(strings.TrimSuffix(base, ".ssl")+".ssl.certfile") && !v.Said(own) && !v.Said(own+"_tls")
+	switch {
 	case listener == "none" && (!v.Said(ours) || v.Above(kind+".listener", ours)):
 		return nil
 	case v.Said(ours):
 		return v.Addresses(ours)
-	case listener != "" || saidAny(v, kind) || v.Said(kind+".certfile"):
+	case listener != "" || saidAny(v, kind) || certified && !plain:
 		return []string{net.JoinHostPort(cmp.Or(v.Text(kind+".ip"), listener), cmp.Or(v.Text(kind+".port"), port))}
-	case plain && (saidAny(v, base+".ssl") || v.Said(base+".ssl.certfile") && !v.Said(ours+"_tls")):
+	case plain && (saidAny(v, base+".ssl") || certified):
 		return nil // over TLS only
 	}
 	list := v.Addresses(ours)
