@@ -26,7 +26,7 @@ importOf('` + entry + `');
 
 // The forms of import and export that the modules use. Imports of types are in comments.
 var (
-	importsNames = regexp.MustCompile(`(?m)^import (\{.*\}) from '\./(\w+)\.js';`)
+	importsNames = regexp.MustCompile(`(?m)^import (\{ \w+(?:, \w+)* \}) from '\./(\w+)\.js';`)
 	importsAll   = regexp.MustCompile(`(?m)^import '\./(\w+)\.js';`)
 	importsLater = regexp.MustCompile(`await import\('\./(\w+)\.js'\)`)
 	exports      = regexp.MustCompile(`(?m)^export ((?:async )?(?:function|class|const|let) (\w+))`)

@@ -10,9 +10,9 @@ const { openShop } = require('./shop.js');
 /** What is there once tests run. problems is what the browser complains of. */
 const stage = { broker: null, browser: null, page: null, connection: null, problems: [] };
 
-/** Asks the API, past the page. */
+/** Asks the API, past the page. A body that is text goes as it is. */
 async function api(method, path, body) {
-  const answer = await fetch(`${stage.broker.page}api/${path}`, { method, body: body && JSON.stringify(body), headers: { Authorization: `Basic ${btoa('guest:guest')}`, 'Content-Type': 'application/json' } });
+  const answer = await fetch(`${stage.broker.page}api/${path}`, { method, body: typeof body === 'string' ? body : body && JSON.stringify(body), headers: { Authorization: `Basic ${btoa('guest:guest')}`, 'Content-Type': 'application/json' } });
   assert.ok(answer.ok, `${method} ${path}: ${answer.status}`);
   return answer.status === 200 ? answer.json() : null;
 }

@@ -1,6 +1,7 @@
 // The way to the HTTP API: the same that any program has.
 
 import { address, early } from './first.js';
+import { parse } from './json.js';
 
 /** @typedef {Record<string, any>} Json an object of the API */
 
@@ -118,12 +119,4 @@ function said(text) {
   } catch {
     return {};
   }
-}
-
-/** Reads JSON. Whole numbers that are too large for a script stay as they were written. @param {string} text */
-export function parse(text) {
-  if (!/[:,[]-?\d{16}/.test(text)) return JSON.parse(text); // nearly always
-  const exact = (/** @type {string} */ _, /** @type {unknown} */ value, /** @type {{source: string} | undefined} */ context) =>
-    (typeof value === 'number' && !Number.isSafeInteger(value) && context && /^-?\d+$/.test(context.source) ? /** @type {any} */ (JSON).rawJSON(context.source) : value);
-  return JSON.parse(text, /** @type {any} */ (exact));
 }

@@ -1,5 +1,6 @@
 // <argument-list>: names with values and their types, as queues, exchanges, bindings and policies have them. Its value is an object.
 
+import { isNumber, numberOf, parseExactly } from './json.js';
 import { draw, h } from './tree.js';
 
 /**
@@ -27,7 +28,7 @@ class ArgumentList extends HTMLElement {
   /** @param {Record<string, unknown>} value */
   set value(value) {
     this.#rows = Object.entries(value).map(([name, v]) => {
-      const type = typeof v === 'string' ? 'text' : typeof v === 'number' ? 'number' : typeof v === 'boolean' ? 'yes or no' : 'JSON';
+      const type = typeof v === 'string' ? 'text' : isNumber(v) ? 'number' : typeof v === 'boolean' ? 'yes or no' : 'JSON';
       return { name, text: typeof v === 'string' ? v : JSON.stringify(v), type };
     });
     if (this.isConnected) this.#draw();
@@ -70,10 +71,10 @@ function read({ name, text, type }) {
   if (type === 'yes or no') return text !== 'false';
   if (type === 'number') {
     if (text.trim() === '' || !Number.isFinite(Number(text))) throw wrong();
-    return Number(text);
+    return numberOf(text);
   }
   try {
-    return JSON.parse(text);
+    return parseExactly(text);
   } catch {
     throw wrong();
   }

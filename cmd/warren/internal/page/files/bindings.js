@@ -37,7 +37,7 @@ export function bindingTable(at, bindings, side, taken) {
 
 /** @param {Place} at @param {Json} b */
 const unbind = (at, b) => ask({
-  title: 'Delete this binding?', verb: 'Unbind', loses: true,
+  title: 'Delete this binding?', vhost: b.vhost, verb: 'Unbind', loses: true,
   text: h('p', null, 'Messages to ', h('b', null, visible(b.source)), ' with the routing key ', h('code', null, visible(b.routing_key) || '(none)'), ' no longer go to ', h('b', null, visible(b.destination)), ' this way.'),
   run: () => send('DELETE', `${end(b)}/${path(b.properties_key)}`),
 }).then(at.refresh);

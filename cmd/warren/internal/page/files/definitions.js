@@ -1,9 +1,10 @@
 // Definitions up and down, settings, and features that can be switched.
 
-import { get, path, send } from './api.js';
+import { fetchFile, get, path, send } from './api.js';
 import { ask, attempt, note } from './dialog.js';
 import { save } from './download.js';
 import { counted, visible } from './format.js';
+import { indent } from './json.js';
 import { may } from './place.js';
 import { button, section, tag, unseen } from './parts.js';
 import { cut, table } from './table.js';
@@ -26,12 +27,12 @@ export const definitions = {
       unseen('Definitions'),
       section('Export', h('p', null, at.vhost ? `Policies, parameters, exchanges, queues and bindings of ${what}, without messages, users or permissions.`
         : 'Users, virtual hosts, permissions, policies, exchanges, queues and bindings of the broker, without messages. The file holds the hashes of passwords: keep it as you keep those.'),
-        button('Save the definitions', () => attempt(async () => save(`definitions${at.vhost ? `-${at.vhost}` : ''}.json`, JSON.stringify(await get(where), null, 2), 'application/json'), 'The definitions are saved.'), 'main')),
+        button('Save the definitions', () => attempt(async () => save(`definitions${at.vhost ? `-${at.vhost}` : ''}.json`, indent(await (await fetchFile(where, {})).text()), 'application/json'), 'The definitions are saved.'), 'main')),
       section('Import', h('p', null, 'What the file has and the broker has not is added; users, policies and parameters of the same name are replaced. Nothing is deleted. Files of RabbitMQ are taken as they are.'),
         button('Import definitions …', () => ask({
           title: `Import definitions into ${what}`, verb: 'Import', fields: [{ name: 'file', label: 'File', kind: 'file', required: true }],
           run: async ({ file }) => {
-            const there = summary(await file.text(), Boolean(at.vhost));
+            const there = summary(await textOf(file), Boolean(at.vhost));
             await send('POST', where, file, { 'Content-Type': 'application/json' });
             note(`Imported: ${there}.`);
           },
@@ -39,6 +40,12 @@ export const definitions = {
     ];
   },
 };
+
+/** Reads a file, also in UTF-16, as PowerShell saves it. @param {File} file */
+async function textOf(file) {
+  const data = new Uint8Array(await file.arrayBuffer());
+  return new TextDecoder({ 0xff: 'utf-16le', 0xfe: 'utf-16be' }[data[0]] ?? 'utf-8').decode(data);
+}
 
 /** The lists that an import into one virtual host reads. */
 const ofVHost = ['parameters', 'policies', 'queues', 'exchanges', 'bindings'];
@@ -48,7 +55,7 @@ function summary(text, intoOne) {
   /** @type {Json} */
   let all;
   try {
-    all = JSON.parse(text);
+    all = JSON.parse(text) ?? {};
   } catch (error) {
     throw new RangeError(`The file is not JSON: ${/** @type {Error} */ (error).message}`);
   }

@@ -2,6 +2,8 @@
 
 import { Refusal, Silence } from './api.js';
 import './arguments.js';
+import { visible } from './format.js';
+import { numberOf } from './json.js';
 import { draw, h, make } from './tree.js';
 
 /**
@@ -12,7 +14,7 @@ import { draw, h, make } from './tree.js';
  * @property {string} label
  * @property {'text' | 'password' | 'number' | 'choice' | 'check' | 'long' | 'arguments' | 'file'} [kind] text if nothing is said
  * @property {any} [value]
- * @property {string[] | [string, string][]} [choices]
+ * @property {(string | [string, string])[]} [choices]
  * @property {string} [hint]
  * @property {boolean} [required]
  * @property {[field: string, values: string[]]} [only] it is asked for when another field has one of these values
@@ -20,6 +22,7 @@ import { draw, h, make } from './tree.js';
  *
  * @typedef {object} Question
  * @property {string} title
+ * @property {string} [vhost] of what is about to be lost: others may have one of the same name
  * @property {Child} [text]
  * @property {Field[]} [fields]
  * @property {string} verb what the button says
@@ -37,6 +40,7 @@ export function ask(question) {
     const problem = make(h('p', { class: 'problem', role: 'alert' }));
     const form = h('form', { method: 'dialog' },
       h('h2', { id: 'question' }, question.title),
+      question.vhost !== undefined && h('p', { class: 'quiet' }, 'In the virtual host ', h('bdi', null, visible(question.vhost))),
       question.text,
       (question.fields ?? []).map(input),
       h('footer', null,
@@ -54,7 +58,8 @@ export function ask(question) {
         dialog.close();
         resolve();
       } catch (error) {
-        problem.textContent = explain(error);
+        if (dialog.open) problem.textContent = explain(error);
+        else note(`${question.title} ${explain(error)}`, true); // it was closed while the broker worked
       }
       button.disabled = false;
     };
@@ -64,6 +69,11 @@ export function ask(question) {
     document.body.append(dialog);
     dialog.showModal();
   });
+}
+
+/** Closes whatever is open. */
+export function closeDialogs() {
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
 }
 
 /** Hides what need not be asked. @param {HTMLFormElement} form @param {Field[]} fields */
@@ -116,7 +126,7 @@ async function read(form, fields) {
     const element = /** @type {any} */ (kind === 'arguments' ? form.querySelector(`[data-name="${name}"]`) : form.elements.namedItem(name));
     if (kind === 'check') values[name] = element.checked;
     else if (kind === 'file') values[name] = element.files[0];
-    else if (kind === 'number') values[name] = element.value === '' ? undefined : Number(element.value);
+    else if (kind === 'number') values[name] = element.value === '' ? undefined : numberOf(element.value);
     else values[name] = element.value;
   }
   return values;

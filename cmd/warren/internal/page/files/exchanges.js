@@ -3,13 +3,13 @@
 import { exchangePath, get, path, send } from './api.js';
 import { bind, bindingTable } from './bindings.js';
 import { rangeChoice, rateChart, recent, sparks, speeds } from './chart.js';
-import { ask } from './dialog.js';
+import { ask, explain, note } from './dialog.js';
 import { ages } from './first.js';
-import { counted, rate, visible } from './format.js';
+import { counted, inLine, rate, visible } from './format.js';
 import { publish } from './message.js';
 import { exchangeLink, go, link, queueLink } from './place.js';
 import { button, facts, heading, pairs, section, tag } from './parts.js';
-import { follow } from './routing.js';
+import { exchangesOf, follow, routingOf } from './routing.js';
 import { listed, table } from './table.js';
 import { h } from './tree.js';
 
@@ -37,7 +37,7 @@ const columns = [
   { head: 'Virtual host', sort: 'vhost', show: (x) => link(['vhosts', x.vhost]) },
   { head: 'Name', sort: 'name', show: exchangeLink },
   { head: 'Type', sort: 'type', show: (x) => x.type },
-  { head: 'Features', show: features, text: (x) => Object.entries(x.arguments ?? {}).map((pair) => pair.join('=')).join(' ') },
+  { head: 'Features', show: features, text: (x) => inLine(x.arguments) },
   sparks((x) => speeds(x.message_stats?.publish_in_details)),
   { head: 'Messages in', sort: 'message_stats.publish_in_details.rate', number: true, show: (x) => rate(x.message_stats?.publish_in_details?.rate) },
   { head: 'Messages out', sort: 'message_stats.publish_out_details.rate', number: true, show: (x) => rate(x.message_stats?.publish_out_details?.rate) },
@@ -73,7 +73,7 @@ export const exchange = {
     if (at.query.has('key')) at.state.tried ??= { key: at.query.get('key'), headers: {} };
     const [x, from, to, all] = await Promise.all([
       get(own, ages(at.query), at.signal), bindingsFrom(at, vhost, exchangePath(name), at.state.tried?.key), get(`${own}/bindings/destination`, null, at.signal),
-      at.state.tried ? get(path('exchanges', vhost), { columns: 'name,type,arguments' }, at.signal) : [],
+      at.state.tried ? exchangesOf(vhost, 'vhost', at.signal) : [],
     ]);
     return { x, from, to, all, bindings: at.state.tried ? await ahead(at, vhost, from, all) : [] };
   },
@@ -111,7 +111,7 @@ async function bindingsFrom(at, vhost, name, key) {
 async function ahead(at, vhost, from, exchanges) {
   const found = [...from];
   const known = new Set([at.path[2]]);
-  const next = () => [...found.filter((b) => b.destination_type === 'exchange').map((b) => b.destination), ...exchanges.filter((x) => known.has(x.name)).map((x) => x.arguments?.['alternate-exchange'])]
+  const next = () => [...found.filter((b) => b.destination_type === 'exchange').map((b) => b.destination), ...exchanges.filter((x) => known.has(x.name)).map((x) => x.alternate)]
     .find((name) => typeof name === 'string' && !known.has(name) && exchanges.some((x) => x.name === name));
   for (let name = next(); name !== undefined; name = next()) {
     known.add(name);
@@ -124,15 +124,18 @@ async function ahead(at, vhost, from, exchanges) {
 function whither(at, x, tried) {
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();
-    const { key, headers } = event.target.elements;
-    at.state.tried = { key: key.value, headers: headers?.value ?? {} };
-    at.state.tried.headers = event.target.querySelector('argument-list')?.value ?? {};
-    at.set({ key: key.value || null });
+    const key = event.target.elements.key.value;
+    try {
+      at.state.tried = { key, headers: event.target.querySelector('argument-list')?.value ?? {} };
+      at.set({ key: key || null });
+    } catch (error) {
+      note(explain(error), true);
+    }
   };
   const key = at.state.tried?.key ?? '';
   return section('Where does a message go?', h('form', { class: 'try', onsubmit: submit },
     h('label', null, 'Routing key ', h('input', { name: 'key', value: key, spellcheck: 'false' })),
-    x.type === 'headers' && h('argument-list', {}), h('button', null, 'Try')),
+    routingOf(x) === 'headers' && h('argument-list', {}), h('button', null, 'Try')),
     tried && h('div', { role: 'status', class: 'answer' },
       tried.queues.size > 0 ? h('p', null, `It goes to ${counted(tried.queues.size, 'queue')}: `, [...tried.queues].map((name) => [queueLink({ vhost: x.vhost, name }), ' ']))
         : !tried.unsure && h('p', { class: 'problem' }, 'It goes nowhere: no binding selects it. The broker drops it, or returns it if it is mandatory. ',
@@ -143,7 +146,7 @@ function whither(at, x, tried) {
 
 /** @param {Json} x @param {number} bindings */
 const remove = (x, bindings) => ask({
-  title: `Delete the exchange ${visible(x.name)}?`, verb: 'Delete it', loses: true,
+  title: `Delete the exchange ${visible(x.name)}?`, vhost: x.vhost, verb: 'Delete it', loses: true,
   text: h('p', null, `${counted(bindings, 'binding')} ${bindings === 1 ? 'goes' : 'go'} with it. Whoever publishes to it then gets an error, and their channel is closed.`),
   run: () => send('DELETE', path('exchanges', x.vhost, x.name)),
 }).then(() => go('exchanges'));

@@ -4,6 +4,7 @@ import { get, path } from './api.js';
 import { count, rate, visible } from './format.js';
 import { picture } from './graph.js';
 import { heading } from './parts.js';
+import { exchangesOf } from './routing.js';
 import { h } from './tree.js';
 
 /**
@@ -24,12 +25,12 @@ const queuesMax = 500;
 export const flow = {
   title: 'Flow',
   load: async (at) => {
-    const vhost = at.path[1] ?? (at.vhost || (await get('vhosts', { columns: 'name' }, at.signal))[0]?.name);
+    const vhost = at.path[1] ?? (at.vhost || await firstVHost(at.signal));
     if (vhost === undefined) return { vhost: '', exchanges: [], bindings: [], queues: [], total: 0, consumers: [], connections: [] };
     const of = (/** @type {string} */ kind, /** @type {string} */ columns, /** @type {Json} */ more = {}) => get(path(kind, vhost), { columns, ...more }, at.signal);
     const busiest = { page: 1, page_size: queuesMax, sort: 'message_stats.publish_details.rate', sort_reverse: true };
     const [exchanges, queues, consumers, connections] = await Promise.all([
-      of('exchanges', 'name,vhost,type,arguments,message_stats.publish_in_details.rate'),
+      exchangesOf(vhost, 'vhost,message_stats.publish_in_details.rate', at.signal),
       of('queues', 'name,vhost,messages,arguments,effective_policy_definition,message_stats.publish_details.rate,message_stats.deliver_get_details.rate', busiest),
       of('consumers', 'queue,channel_details.connection_name'), get(`${path('vhosts', vhost)}/connections`, { columns: 'name,user_provided_name' }, at.signal),
     ]);
@@ -53,6 +54,9 @@ export const flow = {
     ];
   },
 };
+
+/** The first vhost that the user may look into: who monitors is told the names of others too. @param {AbortSignal} signal @returns {Promise<string | undefined>} */
+const firstVHost = async (signal) => (await get('exchanges', { page: 1, page_size: 1, columns: 'vhost' }, signal)).items[0]?.vhost;
 
 /**
  * All bindings, in one answer; but every queue has one to the default exchange, so where there are very many each exchange is asked for its own.

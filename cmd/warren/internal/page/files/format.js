@@ -1,13 +1,15 @@
 // Numbers, times and names as people read them.
 
-/** 12,345: making an Intl.NumberFormat takes longer than everything else that is done before the first picture. @param {number} n */
-const whole = (n) => String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ',');
+import { isNumber } from './json.js';
+
+/** 12,345: making an Intl.NumberFormat takes longer than everything else that is done before the first picture. @param {number | import('./json.js').Exact} n */
+const whole = (n) => String(typeof n === 'number' ? Math.round(n) : n).replace(/\B(?=(\d{3})+$)/g, ',');
 
 /** @type {Intl.DateTimeFormat | undefined} */
 let clock;
 
 /** @param {number | null | undefined} n */
-export const count = (n) => (typeof n === 'number' ? whole(n) : '–');
+export const count = (n) => (isNumber(n) ? whole(n) : '–');
 
 /** A number a second. What does not flow is no number, so that what flows is seen. @param {number | null | undefined} n */
 export function rate(n) {
@@ -42,20 +44,27 @@ export function duration(seconds) {
 /** @param {number | null | undefined} ms since the epoch */
 export function time(ms) {
   clock ??= new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
-  return ms ? clock.format(ms) : '–';
+  if (!ms) return '–';
+  return Math.abs(Number(ms)) < 8e15 ? clock.format(ms) : String(ms); // no calendar goes further
 }
 
+/** A time that a client has set. Many use another unit than seconds: what cannot be seconds is shown as it is. @param {any} seconds since the epoch */
+export const timestamp = (seconds) => (typeof seconds === 'number' && Math.abs(seconds) < 1e11 ? time(seconds * 1000) : value(seconds));
+
 /** A value of a header or an argument. @param {unknown} value */
-export const value = (value) => (typeof value === 'string' ? value : JSON.stringify(value));
+export const value = (value) => (typeof value === 'string' || isNumber(value) ? String(value) : JSON.stringify(value) ?? '');
+
+/** Arguments in a line. @param {Record<string, unknown>} [table] */
+export const inLine = (table = {}) => Object.entries(table).map(([name, v]) => `${name}=${value(v)}`).join(' ');
 
 /** One of many, or many. @param {number} n @param {string} one @param {string} [many] */
 export const counted = (n, one, many = `${one}s`) => `${count(n)} ${n === 1 ? one : many}`;
 
 /**
  * Marks what cannot be seen in a name: controls, and what turns the direction of text.
- * @param {string} name
+ * @param {unknown} name of any type, if a client has chosen it
  */
 export function visible(name) {
   // eslint-disable-next-line no-control-regex
-  return name.replace(/[\u0000-\u001f\u007f-\u009f\u00ad\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g, (c) => `‹${c.codePointAt(0)?.toString(16).padStart(4, '0')}›`);
+  return value(name).replace(/[\u0000-\u001f\u007f-\u009f\u00ad\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g, (c) => `‹${c.codePointAt(0)?.toString(16).padStart(4, '0')}›`);
 }

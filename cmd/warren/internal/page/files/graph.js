@@ -1,5 +1,6 @@
 // How the objects of a vhost hang together.
 
+import { value } from './format.js';
 import { arrange } from './layout.js';
 
 /**
@@ -63,7 +64,7 @@ function bound(bindings) {
 
 /** @param {Json[]} consumers @param {Json[]} connections @param {(spot: Omit<Spot, 'flows'>) => void} put @returns {Way[]} */
 function consumed(consumers, connections, put) {
-  const names = new Map(connections.map((c) => [c.name, c.user_provided_name || c.client_properties?.connection_name || c.name]));
+  const names = new Map(connections.map((c) => [c.name, value(c.user_provided_name || c.name)]));
   /** @type {Map<string, Way>} */
   const ways = new Map();
   for (const c of consumers) {
@@ -78,8 +79,9 @@ function consumed(consumers, connections, put) {
 
 /** Where messages go that no consumer took, or no binding. @param {Json[]} queues @param {Json[]} exchanges @returns {Way[]} */
 function lost(queues, exchanges) {
-  const dead = queues.map((q) => ({ from: `q ${q.name}`, x: q.effective_policy_definition?.['dead-letter-exchange'] ?? q.arguments?.['x-dead-letter-exchange'], key: q.arguments?.['x-dead-letter-routing-key'], kind: /** @type {const} */ ('dead') }));
-  const alternate = exchanges.map((x) => ({ from: `x ${x.name}`, x: x.arguments?.['alternate-exchange'], key: undefined, kind: /** @type {const} */ ('alternate') }));
+  const setting = (/** @type {Json} */ q, /** @type {string} */ name) => q.arguments?.[`x-${name}`] ?? q.effective_policy_definition?.[name];
+  const dead = queues.map((q) => ({ from: `q ${q.name}`, x: setting(q, 'dead-letter-exchange'), key: setting(q, 'dead-letter-routing-key'), kind: /** @type {const} */ ('dead') }));
+  const alternate = exchanges.map((x) => ({ from: `x ${x.name}`, x: x.alternate, key: undefined, kind: /** @type {const} */ ('alternate') }));
   return [...dead, ...alternate].filter(({ x }) => x !== undefined).map(({ from, x, key, kind }) =>
     ({ from, to: x === '' ? `q ${key}` : `x ${x}`, kind, keys: [], rate: null }));
 }

@@ -63,7 +63,7 @@ export async function discard(at, q, which) {
   const { found, all } = which.messages ? { found: which.messages.length, all: true } : await countReady(q, which.match ?? ''); // more may have come since the search
   const many = `${all ? '' : 'more than '}${counted(found, 'message')}`;
   await ask({
-    title: `Delete messages of ${visible(q.name)}?`, verb: `Delete ${many}`, loses: true, run: () => begin(q, which, 'nowhere'),
+    title: `Delete messages of ${visible(q.name)}?`, vhost: q.vhost, verb: `Delete ${many}`, loses: true, run: () => begin(q, which, 'nowhere'),
     text: [which.match && h('p', null, h('code', null, visible(which.match))), h('p', null, `${many} will be lost. What consumers hold stays.`)],
   });
   await begun(at, 'The messages are being deleted.');

@@ -1,7 +1,7 @@
 // The frame around all pages: who is logged in, where they are, and a new look at the data every few seconds.
 
 import { get, logIn, logOut, Refusal, Silence } from './api.js';
-import { explain, note } from './dialog.js';
+import { closeDialogs, explain, note } from './dialog.js';
 import { frame } from './first.js';
 import { issuerChoice, returned } from './issuer.js';
 import { may } from './place.js';
@@ -27,13 +27,15 @@ let lost = false;
 const pause = () => Number(localStorage.getItem('refresh') ?? 5) * 1000;
 const vhost = () => (about.vhosts.includes(localStorage.getItem('vhost') ?? '') ? localStorage.getItem('vhost') ?? '' : '');
 
+const namesOf = (/** @type {{name: string}[]} */ list) => list.map(({ name }) => name);
+
 /** Finds out who is logged in, and shows the page, or asks for a login. */
 async function begin() {
   try {
     await returned();
     const [vhosts, overview, who] = await Promise.all(frame.map(([at, query]) => get(at, query)));
     user = who;
-    about = { vhosts: vhosts.map((/** @type {{name: string}} */ v) => v.name), cluster: overview.cluster_name, version: overview.product_version };
+    about = { vhosts: namesOf(vhosts), cluster: overview.cluster_name, version: overview.product_version };
     await move();
     void fetchAll();
   } catch (error) {
@@ -49,6 +51,7 @@ async function showLogin(/** @type {string} */ problem = '') {
   user = place = null; // whoever comes next sees nothing of what was shown
   going?.abort();
   clearTimeout(timer);
+  closeDialogs();
   const how = await get('auth');
   document.title = 'Log in – Warren';
   const submit = async (/** @type {any} */ event) => {
@@ -71,6 +74,15 @@ async function showLogin(/** @type {string} */ problem = '') {
       h('label', null, 'User name', h('input', { name: 'user', autocomplete: 'username', required: true, autofocus: true, autocapitalize: 'none', spellcheck: 'false' })),
       h('label', null, 'Password', h('input', { name: 'password', type: 'password', autocomplete: 'current-password' })),
       h('button', { class: 'main' }, 'Log in'))));
+}
+
+/** Learns of virtual hosts that have come or gone. */
+async function listVHosts() {
+  if (!user) return;
+  const names = await get(...frame[0]).then(namesOf, () => about.vhosts); // the page itself says what is wrong
+  if (JSON.stringify(names) === JSON.stringify(about.vhosts)) return;
+  about.vhosts = names;
+  await move();
 }
 
 /** Reads the address: #/queues/%2F/orders?sort=name */
@@ -128,6 +140,7 @@ async function look(at) {
     }
     lost = error instanceof Silence;
     if (!lost) at.state.problem = explain(error);
+    if (error instanceof Refusal && error.status === 404) at.state.data = null; // what is gone has no buttons
   }
   if (at.signal.aborted) return;
   show(at);
@@ -149,8 +162,17 @@ function show(at) {
     h('main', { id: 'main', tabindex: -1, key: at.path.join('/') },
       problem && h('p', { class: 'problem', role: 'alert' }, problem),
       !allowed && h('p', { class: 'empty' }, `This is for users with the tag ${page.needs} or administrator. ${at.user.name} has ${at.user.tags.join(', ') || 'none'}.`),
-      page && allowed && data !== undefined && data !== null && page.view(data, at)));
+      page && allowed && data !== undefined && data !== null && viewOf(page, at)));
   document.querySelector('main')?.removeAttribute('aria-busy');
+}
+
+/** If a page fails, it says so: the one before must not stay under its address. @param {import('./place.js').Page} page @param {Place} at */
+function viewOf(page, at) {
+  try {
+    return page.view(at.state.data, at);
+  } catch (error) {
+    return h('p', { class: 'problem', role: 'alert' }, explain(error));
+  }
 }
 
 /** @param {Place} at */
@@ -162,7 +184,7 @@ function header(at) {
     h('div', { class: 'bar' },
       h('a', { class: 'brand', href: '#/' }, h('img', { src: 'page/icon.svg', alt: '', width: 24, height: 24 }), 'Warren'),
       h('span', { class: 'cluster', title: 'Cluster' }, about.cluster),
-      h('label', null, h('span', null, 'Virtual host '), h('select', { value: vhost(), onchange: (/** @type {any} */ event) => { localStorage.setItem('vhost', event.target.value); void move(); } },
+      h('label', null, h('span', null, 'Virtual host '), h('select', { value: vhost(), onfocus: listVHosts, onchange: (/** @type {any} */ event) => { localStorage.setItem('vhost', event.target.value); void move(); } },
         h('option', { value: '' }, 'All'), about.vhosts.map((name) => h('option', { value: name }, name)))),
       h('label', null, h('span', null, 'Refresh '), h('select', { value: String(pause() / 1000), onchange: (/** @type {any} */ event) => { localStorage.setItem('refresh', event.target.value); void at.refresh(); } },
         [['5', 'every 5 s'], ['30', 'every 30 s'], ['0', 'by hand']].map(([value, text]) => h('option', { value }, text)))),
@@ -172,6 +194,6 @@ function header(at) {
     here.pages.length > 1 && h('nav', { class: 'sub', 'aria-label': here.title }, here.pages.filter(([title]) => title).map((page) => item(page, page[1] === (at.path[0] ?? '')))));
 }
 
-addEventListener('hashchange', () => void move());
+addEventListener('hashchange', () => void move().then(listVHosts));
 document.addEventListener('visibilitychange', () => { if (!document.hidden && place && user) void place.refresh(); });
 void begin();

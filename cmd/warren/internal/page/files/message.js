@@ -1,9 +1,10 @@
 // Messages: shown as what they are, copied, saved, published.
 
-import { exchangePath, parse, path, send } from './api.js';
+import { exchangePath, path, send } from './api.js';
 import { ask, attempt, copy, note, showMore } from './dialog.js';
 import { save } from './download.js';
-import { bytes, counted, time, visible } from './format.js';
+import { bytes, counted, time, timestamp, visible } from './format.js';
+import { indent } from './json.js';
 import { button, facts, pairs, tag } from './parts.js';
 import { h } from './tree.js';
 
@@ -68,7 +69,7 @@ function views(data) {
   const list = [];
   if (text !== null) {
     try {
-      if (/^\s*[[{]/.test(text)) list.push(['JSON', JSON.stringify(parse(text), null, 2)]);
+      if (/^\s*[[{]/.test(text)) list.push(['JSON', indent(text)]);
     } catch { /* it only looks like it */ }
     list.push(['Text', text]);
   }
@@ -81,13 +82,14 @@ export async function show(m, actions) {
   const data = bodyOf(m);
   const unpacked = await unpack(data);
   const { headers, ...properties } = m.properties ?? {};
-  const own = Object.fromEntries(Object.entries(headers ?? {}).filter(([name]) => !/^x-(death$|first-death-|last-death-)/.test(name)));
+  const died = deathsOf(m);
+  const own = Object.fromEntries(Object.entries(headers ?? {}).filter(([name]) => !died || !/^x-(death$|first-death-|last-death-)/.test(name)));
   const body = (/** @type {Uint8Array} */ part, /** @type {string} */ note) => views(part).map(([name, text], i) =>
     h('details', { class: 'body', open: i === 0 }, h('summary', null, `${name}${note}`), h('pre', { dir: 'auto', tabindex: 0 }, text.slice(0, shownMax), text.length > shownMax && '\n… the rest is in the file')));
   showMore('Message', facts([
     ['Exchange', visible(m.exchange) || '(default exchange)'], ['Routing key', h('code', null, visible(m.routing_key))], ['State', m.state && m.state !== 'ready' && m.state],
     ['Delivered before', m.redelivered ? 'yes' : 'no'], ['Came', m.came && time(m.came)], ['Expires', m.expires && time(m.expires)], ['Offset', m.offset],
-    ['Size', bytes(m.payload_bytes)], ['Properties', pairs(properties)], ['Sent', properties.timestamp && time(properties.timestamp * 1000)], ['Headers', pairs(own)], ['Died', deaths(headers?.['x-death'])],
+    ['Size', bytes(m.payload_bytes)], ['Properties', pairs(properties)], ['Sent', properties.timestamp && timestamp(properties.timestamp)], ['Headers', pairs(own)], ['Died', died && deathList(died)],
   ]), data.length < m.payload_bytes && h('p', { class: 'problem' }, 'The message has left the queue. Only the beginning of its body was read before.'),
   unpacked && body(unpacked, unpacked.length > unpackedMax ? ', unpacked: the beginning' : ', unpacked'), body(data, unpacked ? ', as it was sent' : ''),
   h('p', { class: 'actions' }, actions,
@@ -96,14 +98,23 @@ export async function show(m, actions) {
     button('Save the message as JSON', () => save(`${properties.message_id ?? 'message'}.json`, JSON.stringify(m, null, 2), 'application/json'))));
 }
 
-/** @param {Json[] | undefined} list the header x-death */
-const deaths = (list) => list && h('ul', { class: 'pairs' }, list.map((d) =>
-  h('li', null, `${d.reason} in `, h('bdi', null, visible(d.queue)), `, ${counted(d.count, 'time')}, last ${time(d.time * 1000)}. It came through `, h('bdi', null, visible(d.exchange) || 'the default exchange'), ` with ${d['routing-keys']?.map(visible).join(', ')}`)));
+/** The header x-death, if it is as brokers write it: a publisher can send anything under this name. @param {Json} m @returns {Json[] | undefined} */
+function deathsOf(m) {
+  const list = m.properties?.headers?.['x-death'];
+  return Array.isArray(list) && list.length > 0 && list.every((d) => typeof d?.reason === 'string' && typeof d.queue === 'string') ? list : undefined;
+}
+
+/** @param {Json} d */
+const howOften = (d) => `${counted(d.count, 'time')}, last ${timestamp(d.time)}`;
+
+/** @param {Json[]} list */
+const deathList = (list) => h('ul', { class: 'pairs' }, list.map((d) => h('li', null, `${d.reason} in `, h('bdi', null, visible(d.queue)), `, ${howOften(d)}. It came through `,
+  h('bdi', null, visible(d.exchange) || 'the default exchange'), ` with ${[d['routing-keys']].flat().map(visible).join(', ')}`)));
 
 /** Why a message is a dead letter, from its headers. @param {Json} m */
 export function death(m) {
-  const last = m.properties?.headers?.['x-death']?.[0];
-  return last && tag(`${last.reason} in ${visible(last.queue)}`, `${counted(last.count, 'time')}, last ${time(last.time * 1000)}`, 'warn');
+  const last = deathsOf(m)?.[0];
+  return last && tag(`${last.reason} in ${visible(last.queue)}`, howOften(last), 'warn');
 }
 
 /** The beginning of a body, in a line. @param {Json} m */
@@ -130,6 +141,7 @@ export const publish = (at, vhost, exchange, key) => ask({
     const body = file ? { payload: await base64(file), payload_encoding: 'base64' } : { payload, payload_encoding: 'string' };
     const answer = await send('POST', `${path('exchanges', vhost, exchangePath(exchange))}/publish`, { ...body, routing_key, properties: { delivery_mode: persistent ? 2 : 1, ...properties, headers } });
     if (answer.routed) note('The message is published, and is in a queue.');
+    else if ('x-delay' in headers) note('The message is published, and is in no queue yet. Only a delayed-message exchange keeps it for later.');
     else throw new RangeError('No binding selects a message with this routing key and these headers: it went nowhere.');
   },
 }).then(at.refresh);

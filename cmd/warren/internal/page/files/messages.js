@@ -1,7 +1,7 @@
 // The messages of a queue, looked at and searched without taking any.
 
 import { get, path, send } from './api.js';
-import { ask, explain } from './dialog.js';
+import { ask, closeDialogs, explain } from './dialog.js';
 import { bytes, count, counted, duration, time, visible } from './format.js';
 import { discard, move } from './jobs.js';
 import { bringBack, saveMessages } from './messagefile.js';
@@ -132,7 +132,7 @@ function state(m) {
 async function open(place, q, m) {
   const [whole = m] = m.id ? (await get(messagesOf(q), { from: m.id, count: 1 })).messages : [];
   const instead = (/** @type {typeof move} */ ask) => () => {
-    for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+    closeDialogs();
     return ask(place, q, { messages: [m.id], many: 1 });
   };
   await show(whole.id === m.id ? whole : m, m.state === 'ready' && q.type !== 'stream' && [button('Move it …', instead(move), 'main'), button('Delete it …', instead(discard), 'danger')]);
@@ -226,7 +226,7 @@ const reasons = {
 
 /** @param {Place} place @param {Json} q */
 const take = (place, q) => ask({
-  title: `Take messages out of ${visible(q.name)}`, verb: 'Take them out', loses: true, text: h('p', null, 'They are shown here.'),
+  title: `Take messages out of ${visible(q.name)}`, vhost: q.vhost, verb: 'Take them out', loses: true, text: h('p', null, 'They are shown here.'),
   fields: [
     { name: 'count', label: 'How many', kind: 'number', value: 1 },
     { name: 'ackmode', label: 'And then', kind: 'choice', choices: [['ack_requeue_false', 'They are gone'], ['reject_requeue_false', 'They are rejected: dead letters, if the queue has a place for these'], ['reject_requeue_true', 'They go back, as delivered before']] },

@@ -56,8 +56,9 @@ const edit = (at, kind, p) => ask({
     { name: 'definition', label: 'Definition', kind: 'arguments', value: p?.definition, known }, { name: 'priority', label: 'Priority', kind: 'number', value: p?.priority ?? 0, hint: 'Of several that match, the highest holds.' },
   ],
   run: async ({ vhost, name, ...policy }) => {
-    if (!p) await mustBeNew(path(kind, vhost, name));
-    return send('PUT', path(kind, p?.vhost ?? vhost, p?.name ?? name), policy);
+    const own = path(kind, p?.vhost ?? vhost, p?.name ?? name);
+    await (p ? get(own) : mustBeNew(own)); // one that was deleted meanwhile does not come back
+    return send('PUT', own, policy);
   },
 }).then(at.refresh);
 

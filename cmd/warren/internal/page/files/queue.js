@@ -6,7 +6,7 @@ import { lengthChart, rangeChoice, rateChart } from './chart.js';
 import { consumerColumns } from './connections.js';
 import { ask } from './dialog.js';
 import { ages } from './first.js';
-import { bytes, count, counted, time, visible } from './format.js';
+import { bytes, count, counted, time, timestamp, visible } from './format.js';
 import { jobColumns, jobsOf } from './jobs.js';
 import { publish } from './message.js';
 import { messages } from './messages.js';
@@ -49,22 +49,26 @@ export const queue = {
 const about = (q, at) => [
   ['Virtual host', link(['vhosts', q.vhost])], ['Ready', count(q.messages_ready)], ['Unacked', count(q.messages_unacknowledged)], ['Total', count(q.messages)],
   ['In the bodies', q.message_bytes !== undefined && bytes(q.message_bytes)], ['Memory', bytes(q.memory)],
-  ['Oldest message', q.head_message_timestamp && time(q.head_message_timestamp * 1000)], ['Idle since', q.idle_since && time(Date.parse(q.idle_since))],
+  ['Oldest message', q.head_message_timestamp && timestamp(q.head_message_timestamp)], ['Idle since', q.idle_since && time(Date.parse(q.idle_since))],
   ['Consumers get what they can take', q.consumers > 0 && typeof q.consumer_utilisation === 'number' && `${Math.round(q.consumer_utilisation * 100)} % of the time`],
   ['Node', may(at.user, 'monitoring') ? link(['nodes', q.leader ?? q.node]) : q.leader ?? q.node], ['On the nodes', q.members?.length > 1 && q.members.map((/** @type {string} */ n) => tag(n, undefined, q.online?.includes(n) ? '' : 'warn'))],
   ['Policy', q.policy && link(['policies', q.vhost, q.policy])], ['Operator policy', q.operator_policy && link(['operator-policies', q.vhost, q.operator_policy])],
   ['In force by policies', pairs(q.effective_policy_definition)], ['Arguments', pairs(q.arguments)],
 ];
 
-/** Asks anew how much there is: what is shown may be old. @param {Json} q @returns {Promise<Json>} */
+/** Asks anew how much there is: what is shown may be old. A queue that does not answer has no numbers. @param {Json} q @returns {Promise<Json>} */
 const newest = (q) => get(path('queues', q.vhost, q.name), { columns: 'messages,messages_ready,messages_unacknowledged,consumers' });
+
+const uncounted = 'It does not answer, so its messages cannot be counted. ';
 
 /** @param {Place} at @param {Json} q */
 async function purge(at, q) {
   const { messages_ready: ready, messages_unacknowledged: held } = await newest(q);
+  const many = ready === undefined ? 'all messages' : counted(ready, 'message');
   await ask({
-    title: `Purge ${visible(q.name)}?`, verb: `Drop ${counted(ready, 'message')}`, loses: true,
-    text: h('p', null, `${counted(ready, 'message')} that ${ready === 1 ? 'is' : 'are'} ready will be lost. ${held > 0 ? `${counted(held, 'that a consumer holds stays', 'that consumers hold stay')}.` : ''}`),
+    title: `Purge ${visible(q.name)}?`, vhost: q.vhost, verb: `Drop ${many}`, loses: true,
+    text: h('p', null, ready === undefined ? `${uncounted}All` : many, ` that ${ready === 1 ? 'is' : 'are'} ready will be lost. `,
+      held > 0 && `${counted(held, 'that a consumer holds stays', 'that consumers hold stay')}.`),
     run: () => send('DELETE', `${path('queues', q.vhost, q.name)}/contents`),
   });
   delete at.state.search;
@@ -74,9 +78,11 @@ async function purge(at, q) {
 /** @param {Json} q */
 async function remove(q) {
   const { messages, consumers } = await newest(q);
+  const [verb, loss] = messages === undefined ? ['Delete it with all its messages', `${uncounted}All of them will be lost. `]
+    : messages > 0 ? [`Delete it with ${counted(messages, 'message')}`, `${counted(messages, 'message')} will be lost. `] : ['Delete it', 'It is empty. '];
   await ask({
-    title: `Delete ${visible(q.name)}?`, verb: messages > 0 ? `Delete it with ${counted(messages, 'message')}` : 'Delete it', loses: true,
-    text: h('p', null, messages > 0 ? `${counted(messages, 'message')} will be lost. ` : 'It is empty. ', consumers > 0 && `${counted(consumers, 'consumer')} will be cancelled. `, 'Its bindings go with it.'),
+    title: `Delete ${visible(q.name)}?`, vhost: q.vhost, verb, loses: true,
+    text: h('p', null, loss, consumers > 0 && `${counted(consumers, 'consumer')} will be cancelled. `, 'Its bindings go with it.'),
     fields: [{ name: 'empty', label: 'Only if it is empty', kind: 'check' }, { name: 'unused', label: 'Only if nobody consumes from it', kind: 'check' }],
     run: ({ empty, unused }) => send('DELETE', `${path('queues', q.vhost, q.name)}?if-empty=${empty}&if-unused=${unused}`),
   });

@@ -3,7 +3,7 @@
 import { path, send } from './api.js';
 import { lengths, recent, sparks } from './chart.js';
 import { ask } from './dialog.js';
-import { bytes, count, rate, visible } from './format.js';
+import { bytes, count, inLine, rate, value, visible } from './format.js';
 import { go, link, queueLink } from './place.js';
 import { button, stateOf, tag } from './parts.js';
 import { listed, table } from './table.js';
@@ -45,7 +45,7 @@ export function features(q) {
   return [
     q.durable ? tag('D', 'Durable: it is there after a restart') : tag('T', 'Transient: it is gone after a restart'),
     q.auto_delete && tag('AD', 'Deleted when its last consumer has gone'), q.exclusive && tag('Excl', 'Of one connection'),
-    known.filter(([key]) => key in args).map(([key, text]) => tag(text, `${key}: ${args[key]}`)),
+    known.filter(([key]) => key in args).map(([key, text]) => tag(text, `${key}: ${value(args[key])}`)),
     q.policy && tag(visible(q.policy), 'Policy', 'policy'), q.operator_policy && tag(visible(q.operator_policy), 'Operator policy', 'policy'),
   ];
 }
@@ -57,7 +57,7 @@ const columns = [
   { head: 'Virtual host', sort: 'vhost', show: (q) => link(['vhosts', q.vhost]) },
   { head: 'Name', sort: 'name', show: queueLink },
   { head: 'Type', sort: 'type', show: (q) => q.type },
-  { head: 'Features', show: features, text: (q) => Object.entries(q.arguments ?? {}).map((pair) => pair.join('=')).join(' ') },
+  { head: 'Features', show: features, text: (q) => inLine(q.arguments) },
   { head: 'Node', sort: 'node', extra: true, show: (q) => [q.node, q.members?.length > 1 && h('small', null, ` +${q.members.length - 1}`)] },
   { head: 'State', sort: 'state', show: (q) => stateOf(q.state) },
   sparks((q) => lengths(q.messages_details)),

@@ -1,10 +1,19 @@
 // What is shown is described anew with each look at the data, and only what differs is changed in the document: focus, selection and
 // scrolling stay. Text is always text: nothing here reads HTML.
 
-/**
- * @typedef {{tag: string, attributes: Record<string, any>, children: Child[]}} Description
- * @typedef {Description | string | number | null | undefined | false | Child[]} Child
- */
+import { value } from './format.js';
+
+/** @typedef {Description | string | number | null | undefined | false | Child[]} Child */
+
+/** What an element is to be. It is a class, so that no table that a client sends can pass for one. */
+class Description {
+  /** @param {string} tag @param {Record<string, any>} attributes @param {Child[]} children */
+  constructor(tag, attributes, children) {
+    this.tag = tag;
+    this.attributes = attributes;
+    this.children = children;
+  }
+}
 
 const svg = 'http://www.w3.org/2000/svg';
 
@@ -19,7 +28,7 @@ const drawn = new WeakMap();
  * @returns {Description}
  */
 export function h(tag, attributes, ...children) {
-  return { tag, attributes: attributes ?? {}, children };
+  return new Description(tag, attributes ?? {}, children);
 }
 
 /**
@@ -68,7 +77,7 @@ function flat(children) {
   return children.flatMap((child) => {
     if (Array.isArray(child)) return flat(child);
     if (child === null || child === undefined || child === false) return [''];
-    return [typeof child === 'object' ? child : String(child)];
+    return [child instanceof Description ? child : value(child)];
   });
 }
 

@@ -113,8 +113,10 @@ const forbid = (at, p, kind) => ask({
   run: () => send('DELETE', kind === 'permissions' ? path(kind, p.vhost, p.user) : `${path(kind, p.vhost, p.user, p.exchange)}/`), // the slash keeps an empty name a name
 }).then(at.refresh);
 
-/** @param {Place} at @param {Json} u */
-const change = (at, u) => ask({ title: `Change ${visible(u.name)}`, verb: 'Change', fields: secrets(u), run: (values) => put(u.name, values, u) }).then(at.refresh);
+/** The API takes only a whole user, so the password that stays is read anew: it may have been changed since it was shown. @param {Place} at @param {Json} u */
+const change = (at, u) => ask({
+  title: `Change ${visible(u.name)}`, verb: 'Change', fields: secrets(u), run: async (values) => put(u.name, values, await get(path('users', u.name))),
+}).then(at.refresh);
 
 /** @param {Json} u */
 async function remove(u) {

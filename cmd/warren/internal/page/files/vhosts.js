@@ -37,22 +37,25 @@ export const vhosts = {
 /** @param {Json} v */
 const sealed = (v) => v.encrypted && tag('encrypted', 'Nobody can read its messages on the disk');
 
+/** @type {[string, string]} */
+const unset = ['', 'as the broker is set'];
+
 /** @param {Json} [v] @returns {import('./dialog.js').Field[]} */
 const fields = (v) => [
   { name: 'description', label: 'Description', value: v?.description }, { name: 'tags', label: 'Tags', value: v?.tags?.join(', ') },
-  { name: 'default_queue_type', label: 'Queues that name no type are', kind: 'choice', value: v?.default_queue_type ?? 'classic', choices: ['classic', 'quorum', 'stream'] },
+  { name: 'default_queue_type', label: 'Queues that name no type are', kind: 'choice', value: v?.default_queue_type, choices: [...(v ? [] : [unset]), 'classic', 'quorum', 'stream'] },
 ];
 
 function add() {
   let made = '';
   return ask({
     title: 'Add a virtual host', verb: 'Add it', fields: [{ name: 'name', label: 'Name', required: true }, ...fields(), {
-      name: 'encrypted', label: 'Encrypted', kind: 'choice', choices: [['', 'as the broker is set'], ['yes', 'yes'], ['no', 'no']],
+      name: 'encrypted', label: 'Encrypted', kind: 'choice', choices: [unset, 'yes', 'no'],
       hint: 'This cannot be changed later. The broker needs a master key.',
     }],
-    run: async ({ name, encrypted, ...rest }) => {
+    run: async ({ name, encrypted, default_queue_type: type, ...rest }) => {
       await mustBeNew(path('vhosts', name));
-      return send('PUT', path('vhosts', made = name), { ...rest, encrypted: encrypted ? encrypted === 'yes' : undefined });
+      return send('PUT', path('vhosts', made = name), { ...rest, default_queue_type: type || undefined, encrypted: encrypted ? encrypted === 'yes' : undefined });
     },
   }).then(() => go('vhosts', made));
 }
@@ -68,7 +71,7 @@ export const vhost = {
   },
   view: ({ v, permissions, topics, key }, at) => [
     heading('Virtual host', visible(v.name), [(v.tags ?? []).map((/** @type {string} */ t) => tag(visible(t))), sealed(v), v.tracing && tag('traced', 'All messages are copied to amq.rabbitmq.trace', 'warn'), v.protected_from_deletion && tag('protected', 'It cannot be deleted')], [
-      button('Change', () => ask({ title: `Change ${visible(v.name)}`, verb: 'Change', fields: fields(v), run: (values) => send('PUT', path('vhosts', v.name), values) }).then(at.refresh)),
+      button('Change', () => ask({ title: `Change ${visible(v.name)}`, verb: 'Change', fields: fields(v), run: (values) => change(v, values) }).then(at.refresh)),
       button(v.protected_from_deletion ? 'Let it be deleted again' : 'Protect from deletion', () => send(v.protected_from_deletion ? 'DELETE' : 'POST', `${path('vhosts', v.name)}/deletion/protection`).then(at.refresh)),
       button(v.tracing ? 'Stop tracing' : 'Trace', () => trace(v).then(at.refresh)),
       key && button('Renew the key', () => renewKey(v).then(at.refresh)),
@@ -92,9 +95,15 @@ const renewKey = (v) => ask({
   text: h('p', null, 'New messages are sealed with a new key, and those that are on the disk are sealed anew in the background. Old backups can still be read with the old one.'),
 });
 
+/** Changes some settings. The API takes only all of them, so the others are read anew. @param {Json} v @param {Json} values */
+async function change(v, values) {
+  const own = path('vhosts', v.name);
+  return send('PUT', own, { ...await get(own, { columns: 'description,tags,default_queue_type' }), ...values });
+}
+
 /** @param {Json} v */
 async function trace(v) {
-  const turn = () => send('PUT', path('vhosts', v.name), { description: v.description, tags: v.tags, default_queue_type: v.default_queue_type, tracing: !v.tracing });
+  const turn = () => change(v, { tracing: !v.tracing });
   if (v.tracing) return turn();
   return ask({
     title: `Trace ${visible(v.name)}?`, verb: 'Trace it', run: turn,
@@ -104,11 +113,14 @@ async function trace(v) {
 
 /** @param {Json} v */
 async function remove(v) {
-  const list = await get(path('queues', v.name), { page: 1, page_size: 1, columns: 'name' });
-  const { messages = 0 } = await get(path('vhosts', v.name), { columns: 'messages' });
+  /** @type {Json[]} */
+  const queues = await get(path('queues', v.name), { columns: 'name,messages' });
+  const silent = queues.filter(({ messages }) => messages === undefined).length;
+  const many = `${silent > 0 ? 'at least ' : ''}${counted(queues.reduce((sum, { messages = 0 }) => sum + messages, 0), 'message')}`;
   await ask({
-    title: `Delete the virtual host ${visible(v.name)}?`, verb: `Delete it with ${counted(messages, 'message')}`, loses: true,
-    text: h('p', null, `${counted(list.total_count, 'queue')} with ${counted(messages, 'message')} will be lost, and all exchanges, bindings, policies and permissions in it. Its clients are disconnected.`),
+    title: `Delete the virtual host ${visible(v.name)}?`, verb: `Delete it with ${many}`, loses: true,
+    text: h('p', null, `${counted(queues.length, 'queue')} with ${many} will be lost, and all exchanges, bindings, policies and permissions in it. Its clients are disconnected.`,
+      silent > 0 && ` The messages of ${counted(silent, 'queue that does', 'queues that do')} not answer cannot be counted.`),
     fields: [{ name: 'name', label: 'To go on, type its name', required: true }],
     run: async ({ name }) => {
       if (name !== v.name) throw new RangeError('This is not its name.');
