@@ -238,7 +238,7 @@ func TestAnAckIsReadAfterAWriteHasFailed(t *testing.T) {
 		p.send(1, &protocol.BasicQos{})
 		synctest.Wait()
 		p.send(1, &protocol.BasicAck{DeliveryTag: 1})
-		time.Sleep(time.Second)
+		time.Sleep(bufferedTimeout + time.Second) // this socket can still be read
 		if open, left := n.connections(), n.ready("q"); open != 0 || left != 1 {
 			t.Errorf("%d connections are open, and %d of 2 messages are left", open, left)
 		}

@@ -38,15 +38,7 @@ func (w *writer) settleIfBlocked() bool {
 	if time.Since(w.blocking.since) < blockedTime {
 		return false
 	}
-	for at, acks := w.box.firstAcks(); len(acks) > 0; at, acks = w.box.firstAcks() {
-		n := 0
-		for ; n < len(acks) && w.needsNoOutput(&acks[n]); n++ {
-			w.acked = true
-			w.acknowledge(&acks[n])
-		}
-		if w.box.dropAcks(at, n); n < len(acks) {
-			break
-		}
+	for w.settleFirst() {
 	}
 	if w.acked || w.settling.consumer != nil { // perhaps by the writer, before it blocked
 		w.closeSettling()
@@ -54,6 +46,31 @@ func (w *writer) settleIfBlocked() bool {
 		w.flush()
 	}
 	return !w.box.hasAcks()
+}
+
+// settleFirst handles the first order that acks must not pass, and reports whether they may now.
+func (w *writer) settleFirst() bool {
+	at, o := w.box.firstUnpassable()
+	if o.early != nil {
+		o.early(w)
+		w.acked = true // its commands are submitted like acks
+		return true
+	}
+	n := 0
+	for ; n < len(o.acks) && w.needsNoOutput(&o.acks[n]); n++ {
+		w.acked = true
+		w.acknowledge(&o.acks[n])
+	}
+	if n > 0 {
+		w.box.dropAcks(at, n)
+	}
+	return n > 0 && n == len(o.acks)
+}
+
+// cancelsSilently reports whether a basic.cancel writes nothing until its queue answers.
+func (w *writer) cancelsSilently(c *channel, tag string) bool {
+	o := w.channel(c.number)
+	return o != nil && o.channel == c && !o.closed && o.consumers[tag] != nil && w.backend(o.consumers[tag].group) != nil
 }
 
 // needsNoOutput reports whether an ack can be handled without writing an error, or a delivery that the channel's limit has held back.

@@ -23,8 +23,8 @@ const (
 	returnTime = 15 * time.Second
 	// bufferedTimeout is how long close-ok first waits for parked channels that have buffered frames.
 	bufferedTimeout = 10 * time.Second
-	// lastReadTime is how long the socket is still read after a write has failed.
-	lastReadTime = 100 * time.Millisecond
+	// alarmCheckTime is how often a session whose write has failed checks whether an alarm holds its reader.
+	alarmCheckTime = 100 * time.Millisecond
 )
 
 // patience returns how long the client has for its part of the close handshake.
@@ -49,7 +49,7 @@ func (r *reader) finishBuffered() {
 		defer r.Abort() // part of a frame may have been written
 	}
 	if r.bufferedBytes > 0 && !r.closing.Load() {
-		r.logger.Warn().Int("bytes", r.bufferedBytes).Msg("the client's last frames are dropped: the request before them was not answered in time")
+		r.logger.Warn().Int("bytes", r.bufferedBytes).Msg("the client's last frames are dropped: their channel still waits for an answer, or a limit holds it back")
 	}
 }
 
@@ -68,20 +68,27 @@ func (r *reader) awaitBuffered() (inTime bool) {
 	return true
 }
 
-// abortAfterInput ends the reader, and with it the session, after a write has failed. What is in the socket, or buffered by the reader, gets
-// time to take effect first: a worker may exit right after its last acks.
+// abortAfterInput ends the session after a write has failed. The reader has bufferedTimeout to reach the end of its input by itself, since a
+// worker may exit right after its last acks; only an alarm is not waited for. No-ack consumers end at once: what they are given is lost.
 func (s *Session) abortAfterInput() {
 	if s.closing.Load() {
 		s.Abort()
 		return
 	}
-	time.AfterFunc(lastReadTime, func() {
-		if s.parked.Load() {
-			time.AfterFunc(bufferedTimeout, s.Abort)
-			return
+	s.writer.box.order(func(w *writer) { w.endNoAck(func() {}) })
+	go func() {
+		for late := time.Now().Add(bufferedTimeout); time.Now().Before(late); {
+			select {
+			case <-s.ended:
+				return
+			case <-time.After(alarmCheckTime):
+			}
+			if s.blocked.Load() {
+				break
+			}
 		}
 		s.Abort()
-	})
+	}()
 }
 
 // connectionClose handles the client's connection.close. Unacknowledged messages are requeued and exclusive queues deleted before close-ok

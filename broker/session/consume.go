@@ -1,6 +1,8 @@
 package session
 
 import (
+	"sync"
+
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
@@ -122,8 +124,14 @@ func (r *reader) basicCancel(c *channel, m *protocol.BasicCancel) {
 		return
 	}
 	r.park(c)
-	c.cancels = true
-	r.orderAfterPublishes(func(w *writer) { w.cancel(c, m.ConsumerTag, m.NoWait) })
+	c.cancels = c.globalPrefetch == 0 && c.tx == nil // see needsNoOutput
+	cancel := sync.OnceFunc(func() { r.writer.cancel(c, m.ConsumerTag, m.NoWait) })
+	r.orderAfterPublishes(func(*writer) { cancel() })
+	r.orders[len(r.orders)-1].early = func(w *writer) {
+		if w.cancelsSilently(c, m.ConsumerTag) {
+			cancel()
+		}
+	}
 }
 
 func (r *reader) basicGet(c *channel, m *protocol.BasicGet) {

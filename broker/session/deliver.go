@@ -134,7 +134,7 @@ func (w *writer) send(c *consumer, e *group.Event) {
 		return
 	}
 	if w.mute || w.broken || !e.NoAck && (w.stop.refusal != nil || w.stop.begun && c.noAck) { // sending would earn credit for more, and might settle them
-		c.skipped = c.skipped || c.noAck && !e.NoAck
+		c.skipped = c.skipped || (c.noAck || w.broken) && !e.NoAck
 		return
 	}
 	sent, err := w.encode(c, e)

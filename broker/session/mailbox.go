@@ -44,8 +44,9 @@ type order struct {
 	do       func(*writer)
 	unrouted unroutedSpan
 
-	bytes    int  // that do carries for the client
-	passable bool // acks that were posted later may be settled first
+	bytes    int           // that do carries for the client
+	passable bool          // acks that were posted later may be settled first
+	early    func(*writer) // or they may after this, which writes nothing
 }
 
 // unroutedSpan is consecutive messages that went to no queue, so their confirms need no group's answer.
@@ -191,19 +192,21 @@ func joins(last, next *group.Event) bool {
 		last.Number+uint64(last.Count) == next.Number
 }
 
-// firstAcks returns the first acks, unless they have to wait for an earlier order, and the index of their order. The writer must not take orders
-// until dropAcks is called.
-func (b *mailbox) firstAcks() (at int, acks []ack) {
+// firstUnpassable returns the first order that has acks, or that acks must not pass, and its index. An order with early is passable from
+// then on. The writer must not take orders until the caller has handled it.
+func (b *mailbox) firstUnpassable() (at int, first order) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at = slices.IndexFunc(b.orders, func(o order) bool { return len(o.acks) > 0 || o.do != nil && !o.passable })
 	if at < 0 {
-		return 0, nil
+		return 0, order{}
 	}
-	return at, b.orders[at].acks
+	first = b.orders[at]
+	b.orders[at].passable = first.early != nil
+	return at, first
 }
 
-// dropAcks removes the first n of firstAcks.
+// dropAcks removes the first n acks of an order.
 func (b *mailbox) dropAcks(at, n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -219,7 +219,7 @@ const (
 
 // next requests the next message for a basic.get that arrived at since.
 func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
-	if o.closed { // closed in the meantime
+	if o.closed || w.broken { // closed in the meantime, or the message could not be sent
 		w.resume(o.channel)
 		delete(w.consumers, c.id)
 		return

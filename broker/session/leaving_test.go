@@ -1,0 +1,119 @@
+package session
+
+import (
+	"encoding/json"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/warrenmq/warren/broker/dispatch"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// TestAWorkerThatIsBehindCancels: it is given nothing more, and its acks hold up no other channel, although the writer is blocked.
+func TestAWorkerThatIsBehindCancels(t *testing.T) {
+	for tag, ready := range map[string]int{"mine": 2, "unknown": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			p.fill("results", 0)
+			p.fill("q", 1)
+			p.send(2, &protocol.ChannelOpen{})
+			want[*protocol.ChannelOpenOk](p)
+			p.send(1, &protocol.BasicQos{PrefetchCount: 2}, &protocol.BasicConsume{Queue: "q", ConsumerTag: "mine"})
+			want[*protocol.BasicQosOk](p)
+			want[*protocol.BasicConsumeOk](p)
+			want[*protocol.BasicDeliver](p)
+			synctest.Wait()
+			n.pipe(0).floodTo("q", 1, 3, 1<<16) // the first delivery is not read
+			time.Sleep(time.Second)
+			p.send(1, &protocol.BasicCancel{ConsumerTag: tag, NoWait: true}, &protocol.BasicAck{DeliveryTag: 1})
+			p.send(2, &protocol.QueueDeclare{Queue: "results", Durable: true, NoWait: true})
+			p.floodTo("results", 2, 1, 0)
+			time.Sleep(time.Second)
+			if q, results := n.countsOf("q"), n.ready("results"); int(q.Ready) != ready || q.Ready+q.Unacked != 3 || results != 1 {
+				t.Errorf("after a cancel of %q: %d ready, %d unacknowledged, %d results", tag, q.Ready, q.Unacked, results)
+			}
+		})
+	}
+}
+
+// TestACancelledConsumerGetsNoneOfAGlobalPrefetch that a later ack frees.
+func TestACancelledConsumerGetsNoneOfAGlobalPrefetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		n.env.GlobalQoS = true
+		p := n.pipe(0)
+		p.fill("a", 2)
+		p.fill("b", 2)
+		p.send(1, &protocol.BasicQos{PrefetchCount: 1, Global: true}, &protocol.BasicConsume{Queue: "b", ConsumerTag: "b", NoWait: true})
+		want[*protocol.BasicQosOk](p)
+		want[*protocol.BasicDeliver](p)
+		p.frame() // the header
+		p.send(1, &protocol.BasicConsume{Queue: "a", ConsumerTag: "a", NoWait: true})
+		synctest.Wait()
+		p.send(1, &protocol.BasicCancel{ConsumerTag: "a", NoWait: true}, &protocol.BasicAck{DeliveryTag: 1})
+		if to := string(want[*protocol.BasicDeliver](p).ConsumerTag); to != "b" {
+			t.Errorf("the next delivery is for %q", to)
+		}
+	})
+}
+
+// TestAClientThatHasExitedTakesNoMessages while its last frames still wait. Only what the failed write held is lost or flagged.
+func TestAClientThatHasExitedTakesNoMessages(t *testing.T) {
+	const messages = 5
+	for _, noAck := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p, other := n.pipe(0), n.pipe(0)
+			p.fill("q", 0)
+			p.fill("results", 0)
+			slow := topology.PolicyWish{Pattern: "results", Definition: map[string]any{"max-publish-rate": json.Number("1")}}
+			if _, err := n.editor.PutPolicy(t.Context(), "/", "slow", false, slow); err != nil {
+				t.Fatal(err)
+			}
+			p.send(1, &protocol.BasicConsume{Queue: "q", NoAck: noAck})
+			want[*protocol.BasicConsumeOk](p)
+			p.write(publishesTo("results", 1, 5, 0))
+			p.send(1, &protocol.BasicGet{Queue: "q", NoAck: true}, &protocol.BasicConsume{Queue: "q", NoAck: true})
+			p.conn.Close()
+			for range 1 + messages {
+				other.write(publishesTo("q", 1, 1, 0))
+				time.Sleep(100 * time.Millisecond)
+			}
+			time.Sleep(2 * bufferedTimeout)
+			fresh := 0
+			for range n.ready("q") {
+				other.send(1, &protocol.BasicGet{Queue: "q", NoAck: true})
+				if !want[*protocol.BasicGetOk](other).Redelivered {
+					fresh++
+				}
+				other.frame() // the header
+			}
+			if results := n.ready("results"); fresh != messages || results != 5 {
+				t.Errorf("no-ack %v: %d of %d messages are as they were published, and there are %d results", noAck, fresh, messages, results)
+			}
+		})
+	}
+}
+
+// TestInputOutlastsASlowDiskAfterAWriteHasFailed.
+func TestInputOutlastsASlowDiskAfterAWriteHasFailed(t *testing.T) {
+	const messages, size = 128, dispatch.Window / 64
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.fill("q", 0)
+		n.env.Registry.Each(func(s *Session) { _ = s.conn.SetWriteDeadline(longAgo) })
+		p.send(1, &protocol.ChannelFlow{Active: true})
+		n.hold()
+		p.flood(1, messages, size)
+		time.Sleep(bufferedTimeout / 2)
+		n.lift()
+		time.Sleep(bufferedTimeout)
+		if open, ready := n.connections(), n.ready("q"); open != 0 || ready != messages {
+			t.Errorf("%d connections are open, and %d of %d messages have arrived", open, ready, messages)
+		}
+	})
+}
