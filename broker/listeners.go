@@ -110,7 +110,8 @@ type Listener = cluster.Listener
 func (b *Broker) Listeners() (list []Listener) {
 	add := func(opened []*listen.Listener, plain, secure string) {
 		for _, l := range opened {
-			list = append(list, Listener{Protocol: nameOf(l, plain, secure), Addr: l.Addr(), Expiry: l.Expiry()})
+			end, subject := l.Expiry()
+			list = append(list, Listener{Protocol: nameOf(l, plain, secure), Addr: l.Addr(), Expiry: end, Subject: subject})
 		}
 	}
 	add(b.listeners, "amqp", "amqp/ssl")

@@ -80,6 +80,9 @@ func verifyClient(shown []*x509.Certificate, roots *x509.CertPool) ([][]*x509.Ce
 	return shown[0].Verify(options)
 }
 
+// ChecksClients reports whether clients' certificates are verified, so that one can log its user in.
+func (c *Certificates) ChecksClients() bool { return c.identity.Verify || c.identity.Trusts != nil }
+
 // Admits returns the error with which a handshake would fail for a client that shows these certificates, of which there is at least one.
 func (c *Certificates) Admits(shown []*x509.Certificate) (err error) {
 	c.reloadIfChanged()

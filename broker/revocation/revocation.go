@@ -39,12 +39,13 @@ type Checker struct {
 	Timeout time.Duration
 	// PeerOnly checks only the client's own certificate.
 	PeerOnly bool
-	// BestEffort accepts a certificate whose list is unavailable, and calls Failed.
+	// BestEffort accepts a certificate whose list is unavailable, and calls Failed, at most once in failedTime.
 	BestEffort bool
 	Failed     func(error)
 
-	mu    sync.Mutex
-	lists map[string]*known // by directory or URL
+	mu     sync.Mutex
+	lists  map[string]*known // by directory or URL
+	warned time.Time
 }
 
 // known is what was found in a directory or at a URL, and when.
@@ -82,7 +83,7 @@ func (c *Checker) Check(chain []*x509.Certificate) error {
 		case revoked:
 			return fmt.Errorf("the certificate of %s was revoked", chain[i].Subject)
 		case err != nil && c.BestEffort:
-			if c.Failed != nil {
+			if c.Failed != nil && c.mayWarn() {
 				c.Failed(fmt.Errorf("whether the certificate of %s was revoked is not known: %w", chain[i].Subject, err))
 			}
 		case err != nil:
@@ -90,6 +91,16 @@ func (c *Checker) Check(chain []*x509.Certificate) error {
 		}
 	}
 	return nil
+}
+
+func (c *Checker) mayWarn() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.warned) < failedTime {
+		return false
+	}
+	c.warned = time.Now()
+	return true
 }
 
 // isRevoked checks the current lists. If there is none, a certificate on an outdated list still counts as revoked.

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -129,6 +130,20 @@ func TestWhatAListSays(t *testing.T) {
 			t.Errorf("%s: %s; with best effort: %s", c.what, strict, bestEffort)
 		}
 	}
+}
+
+// TestAMissingListIsReportedOnce for many checks: each request of the HTTP API is one.
+func TestAMissingListIsReportedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		i, warnings := newIssuer(t), 0
+		c := &Checker{Directories: []string{i.dir}, BestEffort: true, Failed: func(error) { warnings++ }}
+		for round := 1; round <= 2; round++ {
+			if i.verdicts(c); warnings != round {
+				t.Errorf("%d warnings in %d rounds", warnings, round)
+			}
+			time.Sleep(failedTime)
+		}
+	})
 }
 
 // TestAListHoldsWhileTheNextCannotBeRead, and no longer than its file is there.

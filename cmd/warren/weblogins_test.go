@@ -8,6 +8,7 @@ import (
 	"math/big"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -53,7 +54,10 @@ management.ssl.certfile = PAIR
 management.ssl.cacertfile = BOTH
 management.ssl.verify = verify_peer
 `)
-	for line, admitted := range map[string]string{"": "good", "management.certificate_login = any": "good revoked foreign", "management.certificate_login = none": ""} {
+	const unchecked = "ssl_options.verify = verify_none\nssl_options.crl_check = false" // so AMQP takes no certificate for a login
+	for line, admitted := range map[string]string{
+		"": "good", "management.certificate_login = any": "good revoked foreign", "management.certificate_login = none": "", unchecked: "",
+	} {
 		e := enter(t, lines+line)
 		for name, certificate := range shown {
 			client := &http.Client{Transport: &http.Transport{TLSClientConfig: s.trusting(certificate)}}
@@ -94,18 +98,32 @@ prometheus.ssl.certfile = PAIR
 			t.Errorf("a certificate opens a port beside management_listen = %q: %+v", address, list)
 		}
 	}
+	for more, want := range map[string]string{
+		"management.tcp.ip = 127.0.0.1\nprometheus.tcp.ip = ::1": "127.0.0.1:15672 127.0.0.1:15671 [::1]:15692 [::1]:15691",
+		"prometheus.tcp.listener = 127.0.0.1":                    ":15671 127.0.0.1:15692 127.0.0.1:15691",
+		"listen = 127.0.0.1:0":                                   "127.0.0.1:0 127.0.0.1:0",
+		`management.ssl.certfile = ""`:                           "127.0.0.1:15672 :15691",
+	} {
+		c, got := configured(t, settings.Sources{}, lines+more), []string{}
+		for _, spec := range slices.Concat(c.Management, c.Metrics) {
+			got = append(got, spec.Address)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("with %q the addresses are %v", more, got)
+		}
+	}
 }
 
 // TestToolsShowACertificate that the address names.
 func TestToolsShowACertificate(t *testing.T) {
 	s := newSigner(t)
 	s.server()
-	s.sign("tool", &x509.Certificate{})
-	e := enter(t, s.secure()+"ssl_options.fail_if_no_peer_cert = true")
-	at := "https://app:app@" + e.address("https") + "?cacertfile=" + s.file("ca.pem")
-	for query, want := range map[string]int{"": 69, "&certfile=" + s.file("tool.pem") + "&keyfile=" + s.file("tool.key"): 0} {
-		if out, code := newImage(t).exec("rabbitmqctl list_vhosts --url", at+query); code != want {
-			t.Errorf("with %q it exits with %d: %s", query, code, out)
+	s.sign("tool", &x509.Certificate{Subject: pkix.Name{CommonName: "app"}})
+	e := enter(t, s.secure()+"ssl_options.fail_if_no_peer_cert = true\nauth_mechanisms.1 = EXTERNAL\nssl_cert_login_from = common_name")
+	at, shown := e.address("https")+"?cacertfile="+s.file("ca.pem"), "&certfile="+s.file("tool.pem")+"&keyfile="+s.file("tool.key")
+	for address, want := range map[string]int{"app:app@" + at: 69, "app:app@" + at + shown: 0, at + shown: 0} {
+		if out, code := newImage(t).exec("rabbitmqctl list_vhosts --url", "https://"+address); code != want {
+			t.Errorf("with %q it exits with %d: %s", address, code, out)
 		}
 	}
 }

@@ -72,7 +72,7 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 	c.Alarms = api.Each(s.Alarms.Here(), limits.Kind.String)
 	for _, l := range s.Listeners() {
 		if !l.Expiry.IsZero() {
-			c.Expiry[l.Protocol+" on "+l.Addr.String()] = l.Expiry.UnixMilli()
+			c.Expiry[l.Protocol+" on "+l.Addr.String()+" ("+l.Subject+")"] = l.Expiry.UnixMilli()
 		}
 	}
 	if !s.Nodes.Single() {
@@ -360,7 +360,7 @@ func expiring(n cluster.Node, c *condition) (list []complaint) {
 			"nodes cannot connect to each other after that, and it is not renewed: plan a stop of all nodes, and see \"A new CA\" in docs/cluster.md")
 	}
 	for _, what := range slices.Sorted(maps.Keys(c.Expiry)) {
-		do := "put a new one in place of its files, and rabbitmqctl rotate_logs, or SIGHUP"
+		do := "it may be an intermediate, or a CA in cacertfile: put a new one in place of it, and rabbitmqctl rotate_logs, or SIGHUP"
 		if what == "other nodes" {
 			do = "see that a node that can sign is running (warren cluster init); or warren cluster join with a new token; with cluster_tls, replace its files"
 		}

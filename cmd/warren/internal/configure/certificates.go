@@ -70,12 +70,12 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 // webCertificate returns the check of a certificate that logs in over HTTP. A web listener may trust other CAs than AMQP's does, and may
 // not look for revocations: under RabbitMQ its certificates only admit a connection.
 func webCertificate(v *settings.Values, amqp []listen.Spec) func([]*x509.Certificate) error {
-	at := slices.IndexFunc(amqp, func(s listen.Spec) bool { return s.TLS != nil })
+	at := slices.IndexFunc(amqp, func(s listen.Spec) bool { return s.TLS != nil && s.TLS.ChecksClients() })
 	switch choice := v.Text("management.certificate_login"); {
-	case choice == "none":
-		return func([]*x509.Certificate) error { return auth.ErrNoCredentials }
-	case choice == "any" || at < 0:
+	case choice == "any":
 		return nil
+	case choice == "none" || at < 0:
+		return func([]*x509.Certificate) error { return auth.ErrNoCredentials }
 	}
 	return amqp[at].TLS.Admits
 }

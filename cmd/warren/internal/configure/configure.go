@@ -319,26 +319,47 @@ func webAddresses(v *settings.Values, ours, kind, port string) []string {
 	if kind == "prometheus.tcp" {
 		listener = v.Text("prometheus.tcp.listener")
 	}
-	base, plain := strings.CutSuffix(kind, ".tcp")
+	base, transport, _ := strings.Cut(kind, ".")
+	plain := transport == "tcp"
 	own := strings.TrimSuffix(ours, "_tls")
 	// A certificate asks for TLS on RabbitMQ's port, unless Warren's own settings say where to listen.
-	certified := v.Said(strings.TrimSuffix(base, ".ssl")+".ssl.certfile") && !v.Said(own) && !v.Said(own+"_tls")
+	certified := v.Text(base+".ssl.certfile") != "" && !v.Said(own) && !v.Said(own+"_tls")
 	switch {
 	case listener == "none" && (!v.Said(ours) || v.Above(kind+".listener", ours)):
 		return nil
 	case v.Said(ours):
 		return v.Addresses(ours)
-	case listener != "" || saidAny(v, kind) || certified && !plain:
+	case listener != "" || saidAny(v, kind):
 		return []string{net.JoinHostPort(cmp.Or(v.Text(kind+".ip"), listener), cmp.Or(v.Text(kind+".port"), port))}
 	case plain && (saidAny(v, base+".ssl") || certified):
 		return nil // over TLS only
+	case certified && takesFreePorts(v):
+		return onFreePorts(v.Addresses(own))
+	case certified: // no wider than the plain listener is set to be
+		host := cmp.Or(v.Text(base+".tcp.ip"), plainHost(v, base))
+		return []string{net.JoinHostPort(host, port)}
+	case takesFreePorts(v):
+		return onFreePorts(v.Addresses(ours))
 	}
-	list := v.Addresses(ours)
-	if ports := v.Addresses("listen"); v.Said("listen") && !slices.ContainsFunc(ports, func(a string) bool { return !strings.HasSuffix(a, ":0") }) {
-		for i, address := range list {
-			host, _, _ := net.SplitHostPort(address) // it was checked
-			list[i] = net.JoinHostPort(host, "0")
-		}
+	return v.Addresses(ours)
+}
+
+// plainHost returns the host of prometheus.tcp.listener, which the HTTP API has no setting like.
+func plainHost(v *settings.Values, base string) string {
+	if host := v.Text("prometheus.tcp.listener"); base == "prometheus" && host != "none" {
+		return host
+	}
+	return ""
+}
+
+func takesFreePorts(v *settings.Values) bool {
+	return v.Said("listen") && !slices.ContainsFunc(v.Addresses("listen"), func(a string) bool { return !strings.HasSuffix(a, ":0") })
+}
+
+func onFreePorts(list []string) []string {
+	for i, address := range list {
+		host, _, _ := net.SplitHostPort(address) // it was checked
+		list[i] = net.JoinHostPort(host, "0")
 	}
 	return list
 }

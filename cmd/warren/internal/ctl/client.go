@@ -60,7 +60,7 @@ func newClient(address string, timeout time.Duration) (*client, error) {
 		return nil, errAddress
 	}
 	cl := &client{base: u.Scheme + "://" + u.Host + strings.TrimSuffix(u.Path, "/"), user: u.User, http: http.Client{Timeout: timeout, CheckRedirect: sameRequest}}
-	if cl.user == nil {
+	if cl.user == nil && u.Query().Get("certfile") == "" { // otherwise the certificate names the user
 		cl.user = url.UserPassword("guest", "guest")
 	}
 	if q := u.Query(); len(q) > 0 {
