@@ -97,7 +97,7 @@ func (g *Group) reconcile() {
 	}
 	g.configured.Store(g.set.Configured())
 	var b queue.Batch
-	if g.set.Format() >= format.V3 {
+	if max(g.set.Format(), g.hooks.Upgrade.Format()) >= format.V3 { // also if the Raise only follows
 		b.Add(&queue.Began{})
 	}
 	g.addRaise(&b)

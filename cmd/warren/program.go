@@ -48,6 +48,7 @@ type program struct {
 	running *server        // nil: the broker is stopped
 	search  *search        // nil: the node does not wait for its peers
 	last    clustered.Last // what the stopped node last knew of its cluster
+	served  bool           // a broker has been ready in this process
 	founds  bool           // a reset removed its certificate; it makes a new one when it starts
 	undo    []func() error // in the order in which they were opened
 }
@@ -168,7 +169,7 @@ func (p *program) startBroker(ctx context.Context) error {
 	s := &server{
 		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
 		stop: p.stop, damage: &p.damage, founds: p.founds, remote: p.remote, hangUp: p.reload,
-		takesNodes: p.takesNodes,
+		takesNodes: p.takesNodes, again: p.served,
 	}
 	s.inTurn = func(ctx context.Context, do func() error) error { return p.inTurn(ctx, s, do) }
 	s.waits = func() error { // probes must be answered, or the other nodes may never be started
@@ -185,7 +186,7 @@ func (p *program) startBroker(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, s.close())
 	}
-	p.running, p.last, p.founds = s, clustered.Last{}, false
+	p.running, p.last, p.founds, p.served = s, clustered.Last{}, false, true
 	p.logger.Info().Msgf("Server startup complete; ready %d ms after the process began", time.Since(began).Milliseconds())
 	p.tellSupervisor(daemon.SdNotifyReady)
 	if isatty.IsTerminal(os.Stdout.Fd()) {

@@ -48,6 +48,7 @@ type server struct {
 	damage     *damage
 	remote     *remote
 	founds     bool                                      // if it is new, it issues itself a certificate even without a cookie
+	again      bool                                      // this process has run a broker before, as after stop_app
 	master     sealing.Service                           // nil: there are no encrypted vhosts
 	trusted    *truststore.Store                         // nil: only authorities are trusted
 	inTurn     func(context.Context, func() error) error // runs a function on the goroutine of program.run, and waits for it

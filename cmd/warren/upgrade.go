@@ -24,7 +24,7 @@ func (u upgrade) begin() error {
 		return nil
 	}
 	due := u.values.Text("finalise_upgrade") == finaliseAtOnce
-	if u.values.Text("finalise_upgrade") == finaliseSecondStart {
+	if u.values.Text("finalise_upgrade") == finaliseSecondStart && !u.again {
 		var err error
 		if due, err = u.store.Tried(); err != nil {
 			return err

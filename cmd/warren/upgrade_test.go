@@ -192,6 +192,10 @@ func upgradeABroker(t *testing.T, end func(*process)) {
 		if err != nil || !c.Wait() {
 			t.Fatal("not confirmed", err)
 		}
+		if messages == 1 { // this is no second start
+			command(t, "ctl", "--data-dir", filepath.Join(dir, "data"), "stop_app")
+			command(t, "ctl", "--data-dir", filepath.Join(dir, "data"), "start_app")
+		}
 		end(p)
 	}
 	for i, program := range []string{before, binary, before, binary, binary} {
