@@ -103,7 +103,8 @@ func (s *Session) Close(refusal *protocol.Error) {
 }
 
 // endNoAck ends the no-ack consumers, and calls then when the messages that their queues have dropped are sent. A durable auto-delete queue
-// keeps its consumer until the teardown, so that it outlasts a restart: see queueMustRetain.
+// keeps its consumer until the teardown, so that it outlasts a restart: see queueMustRetain. So does an exclusive one, which
+// the client's last frames may still name, and whose messages go with it anyway.
 func (w *writer) endNoAck(then func()) {
 	if w.stop.begun || w.torn {
 		then()
@@ -120,7 +121,7 @@ func (w *writer) endNoAck(then func()) {
 		if !c.noAck || c.gone || c.getter {
 			continue
 		}
-		if q := w.env.Editor.Catalog().QueueByID(c.queue); q != nil && q.AutoDelete && q.Lasting() && !w.env.old() {
+		if q := w.env.Editor.Catalog().QueueByID(c.queue); q != nil && q.AutoDelete && (q.Lasting() && !w.env.old() || q.Exclusive) {
 			continue
 		}
 		if w.detach(c, func(queue.Outcome) { answered() }) {

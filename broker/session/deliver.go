@@ -97,21 +97,24 @@ func (w *writer) returnHeld(c *consumer) {
 	}
 }
 
-// returnAllHeld requeues all held-back deliveries at teardown, which would otherwise requeue them as if they had been delivered. Consumers
-// are detached first, or they would get them again. When the broker is stopping, consumers of auto-delete queues are left to queue.Down,
-// which preserves their queues.
+// returnAllHeld requeues all held-back deliveries at teardown, which would otherwise requeue them as if they had been delivered. Their
+// channel is left as by channel.close, which keeps them behind the deliveries that were sent. When the broker is stopping, those must not
+// count as failed and auto-delete queues must stay, so both are left to queue.Down.
 func (w *writer) returnAllHeld(stopping bool) {
 	withdraw := func(c *consumer) {
-		if q := w.env.Editor.Catalog().QueueByID(c.queue); c.gone || stopping && q != nil && q.AutoDelete {
-			return
+		switch q := w.env.Editor.Catalog().QueueByID(c.queue); {
+		case c.gone:
+		case !stopping:
+			w.abandon(c.onChannel, func() {})
+		case q == nil || !q.AutoDelete:
+			c.gone = true
+			w.propose(c.group, &queue.Detach{Consumer: c.id}) // first, or it would get them again
+			w.returnUnseen(c)
 		}
-		c.gone = true
-		w.propose(c.group, &queue.Detach{Consumer: c.id})
-		w.returnUnseen(c)
 	}
 	for _, o := range w.channels {
-		for i := range o.waiting {
-			withdraw(o.waiting[i].consumer)
+		for _, h := range o.waiting {
+			withdraw(h.consumer)
 		}
 		o.waiting = nil
 	}
@@ -134,7 +137,7 @@ func (w *writer) send(c *consumer, e *group.Event) {
 		return
 	}
 	if w.mute || w.broken || !e.NoAck && (w.stop.refusal != nil || w.stop.begun && c.noAck) { // sending would earn credit for more, and might settle them
-		c.skipped = c.skipped || (c.noAck || w.broken) && !e.NoAck
+		c.skipped = c.skipped || c.noAck && !e.NoAck
 		return
 	}
 	sent, err := w.encode(c, e)

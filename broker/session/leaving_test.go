@@ -2,6 +2,7 @@ package session
 
 import (
 	"encoding/json"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,10 +61,10 @@ func TestACancelledConsumerGetsNoneOfAGlobalPrefetch(t *testing.T) {
 	})
 }
 
-// TestAClientThatHasExitedTakesNoMessages while its last frames still wait. Only what the failed write held is lost or flagged.
+// TestAClientThatHasExitedTakesNoMessages while its last frames still wait. Only what the failed write held may be lost.
 func TestAClientThatHasExitedTakesNoMessages(t *testing.T) {
 	const messages = 5
-	for _, noAck := range []bool{true, false} {
+	for noAck, left := range map[bool]int{true: messages, false: 1 + messages} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newSilentNode(t)
 			p, other := n.pipe(0), n.pipe(0)
@@ -73,7 +74,8 @@ func TestAClientThatHasExitedTakesNoMessages(t *testing.T) {
 			if _, err := n.editor.PutPolicy(t.Context(), "/", "slow", false, slow); err != nil {
 				t.Fatal(err)
 			}
-			p.send(1, &protocol.BasicConsume{Queue: "q", NoAck: noAck})
+			p.send(1, &protocol.QueueDeclare{Queue: "own", Exclusive: true, AutoDelete: true, NoWait: true},
+				&protocol.BasicConsume{Queue: "own", NoAck: true, NoWait: true}, &protocol.BasicConsume{Queue: "q", NoAck: noAck})
 			want[*protocol.BasicConsumeOk](p)
 			p.write(publishesTo("results", 1, 5, 0))
 			p.send(1, &protocol.BasicGet{Queue: "q", NoAck: true}, &protocol.BasicConsume{Queue: "q", NoAck: true})
@@ -82,19 +84,53 @@ func TestAClientThatHasExitedTakesNoMessages(t *testing.T) {
 				other.write(publishesTo("q", 1, 1, 0))
 				time.Sleep(100 * time.Millisecond)
 			}
-			time.Sleep(2 * bufferedTimeout)
-			fresh := 0
-			for range n.ready("q") {
-				other.send(1, &protocol.BasicGet{Queue: "q", NoAck: true})
-				if !want[*protocol.BasicGetOk](other).Redelivered {
-					fresh++
-				}
-				other.frame() // the header
+			if n.countsOf("own").Consumers != 1 {
+				t.Error("its own queue has ended, which its last frames may name")
 			}
-			if results := n.ready("results"); fresh != messages || results != 5 {
-				t.Errorf("no-ack %v: %d of %d messages are as they were published, and there are %d results", noAck, fresh, messages, results)
+			time.Sleep(2 * bufferedTimeout)
+			if ready, results := n.ready("q"), n.ready("results"); ready != left || results != 5 {
+				t.Errorf("no-ack %v: %d of %d messages are left, and there are %d results", noAck, ready, 1+messages, results)
 			}
 		})
+	}
+}
+
+// TestTheMessagesOfAClientThatExitsStayInOrder for the next single active consumer: those that it was sent, those that a limit or a full
+// socket held back, and the rest.
+func TestTheMessagesOfAClientThatExitsStayInOrder(t *testing.T) {
+	const messages = 12
+	for _, kind := range []string{"classic", "quorum"} {
+		for _, held := range []map[string]any{{"max-deliver-rate": json.Number("2")}, {"max-length": json.Number("100")}} {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				if _, err := n.editor.PutPolicy(t.Context(), "/", "p", false, topology.PolicyWish{Pattern: "q", Definition: held}); err != nil {
+					t.Fatal(err)
+				}
+				p, next := n.pipe(0), n.pipe(0)
+				arguments := protocol.Table{{Key: "x-queue-type", Value: kind}, {Key: "x-single-active-consumer", Value: true}}.Raw()
+				p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true, Arguments: arguments, NoWait: true}, &protocol.BasicQos{PrefetchCount: 8},
+					&protocol.BasicConsume{Queue: "q"})
+				want[*protocol.BasicQosOk](p)
+				want[*protocol.BasicConsumeOk](p)
+				next.send(1, &protocol.BasicConsume{Queue: "q"})
+				want[*protocol.BasicConsumeOk](next)
+				if held["max-length"] == nil {
+					go func() { _, _ = io.Copy(io.Discard, p.conn) }()
+				}
+				for size := 1; size <= messages; size++ { // a message is known by its size
+					next.write(publishesTo("q", 1, 1, size))
+					synctest.Wait()
+				}
+				p.conn.Close()
+				for size := 1; size <= messages; size++ {
+					want[*protocol.BasicDeliver](next)
+					next.frame() // the header
+					if body, _ := next.frame(); len(body.Payload) != size {
+						t.Fatalf("%s queue with %v: message %d comes in place %d", kind, held, len(body.Payload), size)
+					}
+				}
+			})
+		}
 	}
 }
 

@@ -318,14 +318,14 @@ func (w *writer) teardown(then func()) {
 	}
 	w.torn = true
 	w.unblock()
+	w.closeSettling()
+	lost := w.env.Registry.isClosed()
+	w.returnAllHeld(lost)
 	for _, o := range w.channels {
 		for _, c := range o.consumers {
 			w.tellConsumerGone(c)
 		}
 	}
-	w.closeSettling()
-	lost := w.env.Registry.isClosed()
-	w.returnAllHeld(lost)
 	open := 1
 	done := func() {
 		if open--; open > 0 {
