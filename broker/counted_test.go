@@ -48,6 +48,19 @@ func holdFromAStream(t *testing.T, ch *amqp.Channel) {
 	}
 }
 
+// TestAVHostWithUnusedQueuesHasNoMessages, rather than no number of them.
+func TestAVHostWithUnusedQueuesHasNoMessages(t *testing.T) {
+	p := startPayer(t)
+	p.call("guest", "PUT", "/vhosts/v", "")
+	p.call("guest", "PUT", "/queues/v/q", `{"durable":true}`)
+	v := p.call("guest", "GET", "/vhosts/v?lengths_age=60&lengths_incr=5", "")
+	for _, name := range []string{"messages", "messages_ready", "messages_unacknowledged"} {
+		if v[name] != 0.0 || v[name+"_details"] == nil {
+			t.Errorf("%s is %v, with the details %v", name, v[name], v[name+"_details"])
+		}
+	}
+}
+
 func replyDirectly(t *testing.T, ch *amqp.Channel) {
 	const replyTo = "amq.rabbitmq.reply-to"
 	fill(t, ch, "requests", nil, 0)

@@ -141,7 +141,7 @@ func (s *Sampler) AddExchanges(q *api.Request, objects []api.Object, list []*top
 // vhost returns this node's statistics for a vhost.
 func (s *Sampler) vhost(name string, octets map[string]stats.Counts, ages Ages) api.Object {
 	o := api.Object{}
-	if lengths := s.vhostLengths.View(name); !lengths.Empty() {
+	if lengths := s.vhostLengths.View(name); !lengths.Empty() || s.hasQueues(name) { // unused queues have no samples
 		addSampled(o, lengthNames, lengths, ages.lengths, 0)
 	}
 	counts, v := s.self.Registry.Board.VHost(name).Load(), s.vhostCounts.View(name)
@@ -155,6 +155,11 @@ func (s *Sampler) vhost(name string, octets map[string]stats.Counts, ages Ages) 
 		o[messageStatsField] = messageStats(counts, v, ages)
 	}
 	return o
+}
+
+func (s *Sampler) hasQueues(vhost string) bool {
+	v := s.self.Editor.Catalog().VHost(vhost)
+	return v != nil && v.QueueCount() > 0
 }
 
 // exchange returns this node's statistics for an exchange.
