@@ -110,8 +110,7 @@ type Listener = cluster.Listener
 func (b *Broker) Listeners() (list []Listener) {
 	add := func(opened []*listen.Listener, plain, secure string) {
 		for _, l := range opened {
-			end, subject := l.Expiry()
-			list = append(list, Listener{Protocol: nameOf(l, plain, secure), Addr: l.Addr(), Expiry: end, Subject: subject})
+			list = append(list, Listener{Protocol: nameOf(l, plain, secure), Addr: l.Addr(), Expiry: l.Expiry()})
 		}
 	}
 	add(b.listeners, "amqp", "amqp/ssl")

@@ -114,15 +114,15 @@ func (c *Certificates) Reload() error {
 	return nil
 }
 
-// Expiry returns the earliest expiry time of the certificates, including intermediates and CAs, and whose it is.
-func (c *Certificates) Expiry() (first time.Time, subject string) {
+// Expiry returns the earliest expiry time of the certificates, including intermediates and CAs.
+func (c *Certificates) Expiry() (first time.Time) {
 	all := c.contents.Load()
 	for _, one := range slices.Concat(all.own, all.known) {
 		if end := one.NotAfter; first.IsZero() || end.Before(first) {
-			first, subject = end, one.Subject.String()
+			first = end
 		}
 	}
-	return first, subject
+	return first
 }
 
 // reloadIfChanged reloads the files if they have changed, or if the last attempt failed: permissions or file descriptors may have been

@@ -70,7 +70,7 @@ func TestTheExpiryIsThatOfAnyCertificate(t *testing.T) {
 		"the chain":       {Pair: Pair{root.bundle("server.pem", "brief.pem"), server.Key}},
 		"the authorities": {Pair: server, Authorities: root.file("brief.pem")},
 	} {
-		if end, subject := certificates(t, identity).Expiry(); !end.Equal(brief.NotAfter) || subject != brief.Subject.String() {
+		if end := certificates(t, identity).Expiry(); !end.Equal(brief.NotAfter) {
 			t.Errorf("one in %s ends at %v, and the expiry is %v", where, brief.NotAfter, end)
 		}
 	}

@@ -137,12 +137,12 @@ func (l *Listener) Close() error {
 // Secure reports whether the listener speaks TLS.
 func (l *Listener) Secure() bool { return l.tls != nil }
 
-// Expiry returns the earliest expiry time of the listener's certificates, and whose it is; zero without TLS.
-func (l *Listener) Expiry() (end time.Time, subject string) {
+// Expiry returns the earliest expiry time of the listener's certificates; zero without TLS.
+func (l *Listener) Expiry() (end time.Time) {
 	if l.spec.TLS != nil {
-		end, subject = l.spec.TLS.Expiry()
+		end = l.spec.TLS.Expiry()
 	}
-	return end, subject
+	return end
 }
 
 // Prepare makes an accepted connection ready for use. It fails when the context ends or the client is too slow, and then closes the connection.

@@ -156,7 +156,7 @@ func certificates(t *testing.T, i Identity) *Certificates {
 func TestTLSChoosesTheCertificateByName(t *testing.T) {
 	a := newAuthority(t)
 	l := echo(t, Spec{PrepareTimeout: time.Second, TLS: certificates(t, Identity{Pair: a.pair("one", "one.test", 2), Others: []Pair{a.pair("two", "two.test", 3)}})})
-	if end, _ := l.Expiry(); !l.Secure() || end.IsZero() {
+	if !l.Secure() || l.Expiry().IsZero() {
 		t.Error("it does not say that it is secure, and until when")
 	}
 	for _, host := range []string{"one.test", "two.test"} {
@@ -252,7 +252,7 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	if n := serial(); n != 7 || len(said) != 1 || !strings.Contains(said[0], "cannot be used") {
 		t.Errorf("certificate %d, after it was spoilt; said %q", n, said)
 	}
-	if end, _ := c.Expiry(); time.Until(end) > time.Hour || time.Until(end) < 0 {
+	if end := c.Expiry(); time.Until(end) > time.Hour || time.Until(end) < 0 {
 		t.Errorf("it expires %v", end)
 	}
 }

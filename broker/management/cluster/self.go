@@ -99,7 +99,6 @@ type Listener struct {
 	Protocol string // amqp, amqp/ssl, http, …
 	Addr     net.Addr
 	Expiry   time.Time // of the first certificate to expire; zero without TLS
-	Subject  string    // of that certificate
 }
 
 // Usage is this node's access to the billing data.

@@ -72,7 +72,7 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 	c.Alarms = api.Each(s.Alarms.Here(), limits.Kind.String)
 	for _, l := range s.Listeners() {
 		if !l.Expiry.IsZero() {
-			c.Expiry[l.Protocol+" on "+l.Addr.String()+" ("+l.Subject+")"] = l.Expiry.UnixMilli()
+			c.Expiry[l.Protocol+" on "+l.Addr.String()] = l.Expiry.UnixMilli()
 		}
 	}
 	if !s.Nodes.Single() {

@@ -344,7 +344,7 @@ func webAddresses(v *settings.Values, ours, kind, port string) []string {
 	return v.Addresses(ours)
 }
 
-// plainHost returns the host of prometheus.tcp.listener, which the HTTP API has no setting like.
+// plainHost returns the host of prometheus.tcp.listener. The HTTP API has no such setting.
 func plainHost(v *settings.Values, base string) string {
 	if host := v.Text("prometheus.tcp.listener"); base == "prometheus" && host != "none" {
 		return host
