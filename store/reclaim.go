@@ -100,17 +100,27 @@ func (s *Store) mayCompact(free uint64) bool {
 // Pebble doubles the memtable size whenever one fills up, so at any write rate two of the largest size end up in memory. A memtable that is
 // flushed earlier keeps its size. One is flushed once it holds flushLeast bytes and is flushTime old, so its size grows with the rate. It
 // must also hold 1/flushShare of the stored data, so that a backlog is not spread over very many files.
+//
+// A flush writes again what is still in the log, although consumers that keep up are about to take it. So it waits, until the memtable is
+// flushLate old, for passingShare times the stored data.
 const (
-	flushLeast = 3 << 20
-	flushTime  = 150 * time.Millisecond
-	flushShare = 64
+	flushLeast   = 3 << 20
+	flushTime    = 150 * time.Millisecond
+	flushShare   = 64
+	flushLate    = 500 * time.Millisecond
+	passingShare = 6
 )
+
+// flushDue reports whether to flush a memtable of this size and age, in a store with needed bytes of entries.
+func flushDue(bytes, needed int64, age time.Duration) bool {
+	return bytes >= max(flushLeast, needed/flushShare) && (age >= flushLate || age >= flushTime && bytes >= passingShare*needed)
+}
 
 // flushIfDue requests a flush if the memtable holds enough, judged by the size and age of its log file. It does nothing while compactions
 // are stuck, to keep the number of tables low.
 func (s *Store) flushIfDue() {
 	r, log := s.reclaimer, s.disk.log.Load()
-	if log == r.asked || s.Stuck() != nil || log.end.Load() < max(flushLeast, r.needed.Load()/flushShare) || s.disk.now().Sub(log.began) < flushTime {
+	if log == r.asked || s.Stuck() != nil || !flushDue(log.end.Load(), r.needed.Load(), s.disk.now().Sub(log.began)) {
 		return
 	}
 	r.asked = log

@@ -52,6 +52,24 @@ func TestMemtablesGrowWithTheRate(t *testing.T) {
 	}
 }
 
+// TestAFlushWaitsForWhatPassesThrough, so that little is written twice, but not for a backlog.
+func TestAFlushWaitsForWhatPassesThrough(t *testing.T) {
+	for _, c := range []struct {
+		written, stored int64
+		age             time.Duration
+		due             bool
+	}{
+		{8 << 20, 1 << 20, flushTime, true},
+		{8 << 20, 4 << 20, flushTime, false},
+		{24 << 20, 4 << 20, flushTime, true},
+		{8 << 20, 100 << 20, flushLate, true},
+	} {
+		if flushDue(c.written, c.stored, c.age) != c.due {
+			t.Errorf("wrong for %+v", c)
+		}
+	}
+}
+
 // fill writes so many bytes that cannot be compressed among the keys of groups.
 func (s *Store) fill(t *testing.T, bytes int) {
 	t.Helper()

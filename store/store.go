@@ -252,7 +252,7 @@ func (s *Store) CommitLazily(b *pebble.Batch) {
 	if err := s.DB.Apply(b, pebble.NoSync); err != nil {
 		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
 	}
-	_ = b.Close()
+	release(b)
 }
 
 // sync waits for the syncs in order, updates the synced mark, and runs the callbacks.
@@ -278,7 +278,7 @@ func (s *Store) sync() {
 			s.failure.happened(fmt.Errorf("syncing the data directory failed: %w", err))
 			continue
 		}
-		_ = c.batch.Close()
+		release(c.batch)
 		s.stall.end()
 		if c.done != nil {
 			c.done()

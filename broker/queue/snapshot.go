@@ -33,7 +33,7 @@ const snapshotChunk = 256 << 10
 func (s *Set) Snapshot(to io.Writer) error {
 	sum := crc32.New(checksums)
 	summed := io.MultiWriter(sum, to)
-	w := codec.Writer(s.appendVersion(make([]byte, 0, snapshotChunk+snapshotChunk/4)))
+	w := codec.Writer(s.appendVersion(nil))
 	s.codeShared(w, true)
 	codec.Count(w, len(s.queues))
 	for _, id := range s.ids() {

@@ -76,16 +76,17 @@ func (s *Store) InGeneration(number uint64) *Store {
 	return &other
 }
 
-// batchKept is the largest batch buffer that is kept for reuse.
-const batchKept = 2 << 20
-
 // NewBatch begins a write.
-func (s *Store) NewBatch() *pebble.Batch {
-	return s.store.DB.NewBatch(pebble.WithMaxRetainedSizeBytes(batchKept))
-}
+func (s *Store) NewBatch() *pebble.Batch { return s.store.DB.NewBatch() }
 
 // WriteLazily applies a batch without a sync. It reaches the disk with the next synced batch.
 func (s *Store) WriteLazily(b *pebble.Batch) { s.store.CommitLazily(b) }
+
+// batchOverhead covers what a batch holds for a value beside its data, and a hard state behind it.
+const batchOverhead = 128
+
+// Reserve makes room in a batch for count entries with this many bytes of data in all.
+func Reserve(b *pebble.Batch, count, bytes int) { store.Reserve(b, count*batchOverhead+bytes) }
 
 // AppendTo adds an entry to a batch.
 func (s *Store) AppendTo(b *pebble.Batch, e *Entry) {
@@ -96,6 +97,12 @@ func (s *Store) AppendTo(b *pebble.Batch, e *Entry) {
 	putHead(op.Value, e)
 	copy(op.Value[entryHead:], e.Data)
 	mustAdd(op.Finish())
+}
+
+// setLong adds a value that may be long to a batch.
+func setLong(b *pebble.Batch, key, value []byte) {
+	Reserve(b, 1, len(value))
+	mustAdd(b.Set(key, value, nil))
 }
 
 func putHead(dst []byte, e *Entry) {

@@ -158,6 +158,6 @@ func (s *Store) packOne(b *pebble.Batch, e *Entry, spans []oplog.Span) (kept int
 		}
 		data = append(data, part...)
 	}
-	mustAdd(b.Set(s.generation.Entry(nil, index), data, nil))
+	setLong(b, s.generation.Entry(nil, index), data)
 	return Footprint(len(data) - entryHead), nil
 }

@@ -150,7 +150,7 @@ func (w *partWriter) flush() {
 		return
 	}
 	b := w.store.NewBatch()
-	mustAdd(b.Set(w.store.generation.SnapshotPart(w.index, w.parts), w.data, nil))
+	setLong(b, w.store.generation.SnapshotPart(w.index, w.parts), w.data)
 	w.store.store.CommitLazily(b)
 	w.data = w.data[:0]
 	w.parts++

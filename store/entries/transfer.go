@@ -223,7 +223,7 @@ func (t *receiver) set(key, value []byte) {
 	if t.batch == nil {
 		t.batch = t.into.NewBatch()
 	}
-	mustAdd(t.batch.Set(key, value, nil))
+	setLong(t.batch, key, value)
 }
 
 func (t *receiver) takePart() error {
