@@ -52,6 +52,7 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 			m.onVoteRequest(message)
 		}
 	case raftpb.MsgApp:
+		m.hearReplicated(message)
 		return m.hasMemoryFor(message) && m.hasRoomFor(message)
 	case raftpb.MsgAppResp:
 		if message.GetReject() && message.GetRejectHint() == 0 {

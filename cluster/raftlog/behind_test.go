@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -81,9 +80,7 @@ func TestWhatComesLateDoesNotCountAgain(t *testing.T) {
 	last := uint64(0)
 	hand := func(m *raftpb.Message, commit uint64) {
 		m.Commit = proto.Uint64(commit)
-		o := outbox{}
-		o.add(address(theGroup), m)
-		a.host.Receive(1, append(o.urgent[3], o.rest[3]...)[0])
+		a.host.Receive(1, encoded(m))
 	}
 	for _, m := range late {
 		hand(m, 0)
@@ -118,18 +115,8 @@ func TestWhatComesLateDoesNotCountAgain(t *testing.T) {
 }
 
 // appends gives the messages with entries of what lies on a link.
-func appends(list [][]byte) (messages []*raftpb.Message) {
-	for _, data := range list {
-		for len(data) > 0 {
-			n := 12 + binary.LittleEndian.Uint32(data[8:])
-			m := &raftpb.Message{}
-			if err := proto.Unmarshal(data[12:n], m); err == nil && len(m.GetEntries()) > 0 {
-				messages = append(messages, m)
-			}
-			data = data[n:]
-		}
-	}
-	return messages
+func appends(list [][]byte) []*raftpb.Message {
+	return slices.DeleteFunc(decoded(list), func(m *raftpb.Message) bool { return len(m.GetEntries()) == 0 })
 }
 
 // TestLargeEntriesAreSentAFewAtATime to a member that catches up: a connection on which too much waits is given up, with all that waits.

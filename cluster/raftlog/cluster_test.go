@@ -35,7 +35,7 @@ type end struct {
 }
 
 // Send implements Network.
-func (e end) Send(to uint64, data []byte, _ bool) {
+func (e end) Send(to uint64, parts [][]byte, _ bool) {
 	e.mu.Lock()
 	link := e.links[[2]uint64{e.node, to}]
 	if link == nil {
@@ -45,7 +45,7 @@ func (e end) Send(to uint64, data []byte, _ bool) {
 	}
 	e.mu.Unlock()
 	select {
-	case link <- data:
+	case link <- slices.Concat(parts...):
 	default:
 	}
 }

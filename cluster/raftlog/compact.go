@@ -28,13 +28,15 @@ const (
 	sinceMax = 16
 	// liveShare: dead bytes are tolerated up to 1/liveShare of the live ones.
 	liveShare = 12
-	// A sole member takes a snapshot after only cheapBytes of log, if that is at least cheapShare times the snapshot's size: entries that
-	// are removed so soon never leave the memtable. With other members they would have to be kept anyway. At high rates memtables are
-	// large, and a snapshot waits for cheapMs or cheapMost bytes, because more frequent ones would cost more than they save.
+	// A member takes a snapshot after only cheapBytes of log, if that is at least cheapShare times the snapshot's size: entries that are
+	// removed so soon never leave the memtable. At high rates memtables are large, and a snapshot waits for cheapMs or cheapMost bytes,
+	// because more frequent ones would cost more than they save.
 	cheapBytes = 1 << 20
 	cheapMost  = 4 << 20
 	cheapMs    = 50
 	cheapShare = 32
+	// cheapPart: such a snapshot also waits for this fraction of Options.SnapshotBytes, which by default is cheapBytes.
+	cheapPart = 16
 	// segmentSize is the approximate size of a segment in a snapshot.
 	segmentSize = 24
 )
@@ -71,9 +73,14 @@ func (a *applier) snapshotDue() bool {
 }
 
 func (a *applier) cheapDue() bool {
-	alone := len(a.conf.Voters)+len(a.conf.Learners) == 1
 	size := a.state + segmentSize*int64(a.segments.Len())
-	return alone && a.since >= max(cheapBytes, cheapShare*size) && (a.head == nil || a.time >= a.head.Time+cheapMs || a.since >= cheapMost)
+	least := max(cheapBytes, a.member.host.SnapshotBytes/cheapPart, cheapShare*size)
+	return a.since >= least && a.othersKeepUp() && (a.head == nil || a.time >= a.head.Time+cheapMs || a.since >= cheapMost)
+}
+
+// othersKeepUp reports whether all other members are beyond the newest snapshot. If not, another one would free nothing.
+func (a *applier) othersKeepUp() bool {
+	return len(a.conf.Voters)+len(a.conf.Learners) == 1 || a.member.replicated.Load() > a.progress.snapshot.Load()
 }
 
 // slack is how many dead bytes the group may hold.

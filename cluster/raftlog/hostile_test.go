@@ -23,12 +23,11 @@ func TestAStateIsNoMessage(t *testing.T) {
 	}
 	must(t, p.run(3))
 	conf := &raftpb.ConfState{Voters: all}
-	o := outbox{}
-	o.add(address(theGroup), &raftpb.Message{
+	data := encoded(&raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), From: proto.Uint64(1), To: proto.Uint64(2), Term: proto.Uint64(9),
 		Snapshot: &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{ConfState: conf, Index: proto.Uint64(100), Term: proto.Uint64(9)}},
 	})
-	s.actors[2].host.Receive(1, o.urgent[2][0])
+	s.actors[2].host.Receive(1, data)
 	must(t, s.settle())
 	if last := s.actors[2].member.log.last; last > 90 {
 		t.Errorf("the log ends at %d", last)

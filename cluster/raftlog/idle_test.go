@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -20,10 +21,10 @@ type quietly struct {
 }
 
 // Send implements Network.
-func (q quietly) Send(to uint64, data []byte, _ bool) {
+func (q quietly) Send(to uint64, parts [][]byte, _ bool) {
 	*q.pieces++
 	at := [2]uint64{q.node, to}
-	q.waiting[at] = append(q.waiting[at], data)
+	q.waiting[at] = append(q.waiting[at], slices.Concat(parts...))
 }
 
 // Stream implements Network.

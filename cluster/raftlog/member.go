@@ -56,6 +56,7 @@ type member struct {
 	time          logTime
 	probe         latencyProbe
 	trail         uint64            // followers may have compacted the entries up to here
+	replicated    atomic.Uint64     // every member has the entries up to here, as far as this one knows
 	incoming      *incoming         // the snapshot that was offered to raft
 	wantVoters    []uint64          // target set of voters; nil: not set
 	awaiting      uint64            // tick at which the pending membership change times out; 0: none
@@ -68,7 +69,7 @@ type member struct {
 	heard         map[uint64]uint64 // by node: tick of its last message
 	serves        map[uint64]bool   // by node: its heartbeat response showed it as ready, see worker.starting
 	nextBeat      map[uint64]uint64 // by node: tick from which its next heartbeat response is passed to raft
-	sentFrom      map[uint64]uint64 // by node: first index of the entries last sent to it
+	feeds         map[uint64]feed   // by node
 	excused       map[uint64]uint64 // by node: tick until which a released member may close
 	leaves        map[uint64]uint64 // by node: tick until which it counts as giving up its copy
 	changed       bool              // since view was published
@@ -91,7 +92,7 @@ type member struct {
 func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplog.Machine) (*member, error) {
 	m := &member{
 		host: h, worker: w, group: group, logger: h.Logger.With().Uint64("group", group).Logger(),
-		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, nextBeat: map[uint64]uint64{}, sentFrom: map[uint64]uint64{}, serves: map[uint64]bool{},
+		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, nextBeat: map[uint64]uint64{}, feeds: map[uint64]feed{}, serves: map[uint64]bool{},
 		excused: map[uint64]uint64{}, leaves: map[uint64]uint64{}, gone: make(chan struct{}),
 	}
 	s := entries.New(h.Store, group)

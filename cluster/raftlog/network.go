@@ -6,15 +6,14 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 )
 
 // Network carries the messages between members on different nodes.
 type Network interface {
-	// Send sends data, which is handed over, to Receive of another node's Host, which only borrows it. It does not block, and may lose
-	// data: raft resends. Urgent data is short, and should not queue behind the rest.
-	Send(to uint64, data []byte, urgent bool)
+	// Send sends parts, which never change afterwards, as one message to Receive of another node's Host, which only borrows it. It does
+	// not block, and may lose the message: raft resends. An urgent one is short, and should not queue behind the rest.
+	Send(to uint64, parts [][]byte, urgent bool)
 	// Stream sends what write produces to ReceiveStream of another node's Host, and waits for its result. It must return with an error when
 	// the connection is lost or the network is closed; a Host is closed after its Network.
 	Stream(to uint64, write func(io.Writer) error) error
@@ -22,64 +21,6 @@ type Network interface {
 
 // tickEvery is the time unit of elections and heartbeats.
 const tickEvery = 50 * time.Millisecond
-
-// outbox holds a round's messages for other nodes, in pieces. Each message is encoded as its address (8 bytes), its length (4 bytes) and
-// its bytes. Short messages share a piece. Everything but entries is urgent, because entries may saturate a link for longer than an
-// election timeout.
-type outbox struct{ urgent, rest map[uint64][][]byte } // by node
-
-// pieceLeast is the minimum capacity of a piece.
-const pieceLeast = 4 << 10
-
-func (o *outbox) add(of address, message *raftpb.Message) {
-	into := &o.urgent
-	if message.GetType() == raftpb.MsgApp {
-		into = &o.rest
-	}
-	if *into == nil {
-		*into = map[uint64][][]byte{}
-	}
-	to, size := message.GetTo(), proto.Size(message)
-	pieces := (*into)[to]
-	if last := len(pieces) - 1; last < 0 || cap(pieces[last])-len(pieces[last]) < 12+size {
-		pieces = append(pieces, make([]byte, 0, max(12+size, pieceLeast)))
-		(*into)[to] = pieces
-	}
-	piece := &pieces[len(pieces)-1]
-	data := binary.LittleEndian.AppendUint64(*piece, uint64(of))
-	data = binary.LittleEndian.AppendUint32(data, uint32(size))
-	data, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(data, message)
-	if err != nil {
-		bug("group %d: a message cannot be written: %v", of.group(), err)
-	}
-	*piece = data
-}
-
-func (o *outbox) send(network Network) {
-	for to, pieces := range o.urgent {
-		for _, data := range pieces {
-			network.Send(to, data, true)
-		}
-	}
-	for to, pieces := range o.rest {
-		for _, data := range pieces {
-			network.Send(to, data, false)
-		}
-	}
-}
-
-// omitRepeated strips the entries from a large probe if the previous probe carried them. Raft repeats a probe for each heartbeat response,
-// and heartbeats overtake the entries. If the entries were lost, the empty probe is still answered, and they are sent again.
-func (m *member) omitRepeated(message *raftpb.Message) {
-	if len(message.GetEntries()) == 0 {
-		return
-	}
-	to, first := message.GetTo(), message.GetIndex()+1
-	if m.sentFrom[to] == first && proto.Size(message) > pieceLeast && m.progress()[to].State == tracker.StateProbe {
-		message.Entries = nil
-	}
-	m.sentFrom[to] = first
-}
 
 // Receive takes the data that another node passed to Network.Send, and does not retain it. Malformed messages, and those for groups that
 // are not open here, are dropped.

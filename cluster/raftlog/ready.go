@@ -14,6 +14,7 @@ func (m *member) ready(r *round) {
 		rd := m.raft.Ready()
 		if m.leading && m.log.hard.Commit < m.log.lastChange && m.log.lastChange <= rd.GetCommit() {
 			m.holdMessages(r)
+			clear(m.feeds) // this commit is not left to later entries: a removed member gets none
 		}
 		if rd.SoftState != nil {
 			m.onSoftState(r, rd.SoftState)
@@ -27,8 +28,7 @@ func (m *member) ready(r *round) {
 			case raftpb.MsgSnap:
 				m.sendState(message)
 			case raftpb.MsgApp:
-				m.omitRepeated(message)
-				r.send(m, message)
+				m.sendAppend(r, message)
 			case raftpb.MsgHeartbeat:
 				if !m.worker.disk.hangs() {
 					r.send(m, m.annotate(message))
@@ -186,6 +186,11 @@ func (m *member) appendEntries(b *pebble.Batch, list []*raftpb.Entry) {
 	if first, last := list[0].GetIndex(), m.log.last; first <= last {
 		m.entries.TruncateTo(b, first, last)
 	}
+	bytes := 0
+	for _, e := range list {
+		bytes += len(e.GetData())
+	}
+	entries.Reserve(b, len(list), bytes)
 	for _, e := range list {
 		m.entries.AppendTo(b, &entries.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Kind: entries.Kind(e.GetType()), Data: e.GetData()})
 	}

@@ -26,7 +26,7 @@ const (
 type retention struct {
 	lag    uint64 // for inactive members
 	stream uint64 // for those that are catching up, or are being sent a snapshot
-	trail  uint64 // on a follower, which does not know the others' progress
+	trail  uint64 // on a follower, in case it leads next
 }
 
 // mark is an index, and how many bytes had been applied up to it since the log was opened.
@@ -73,7 +73,7 @@ func (m *member) compactionLimit(index uint64, held retention) uint64 {
 	case m.log.alone(m.host.Node):
 		return index
 	case !m.leading:
-		return min(index, held.trail)
+		return min(index, max(held.trail, m.replicated.Load()))
 	}
 	upTo := index
 	m.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -86,6 +86,22 @@ func (m *member) compactionLimit(index uint64, held retention) uint64 {
 		}
 	})
 	return upTo
+}
+
+// tellReplicated adds to a leader's append the index up to which every member has the log, in a field that raft ignores there. Followers
+// need not retain those entries. A wrong index would cost a member a snapshot, and no data: only what a snapshot covers is compacted.
+func (m *member) tellReplicated(message *raftpb.Message) {
+	index := m.log.last
+	m.raft.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) { index = min(index, pr.Match) })
+	m.replicated.Store(index)
+	message.RejectHint = &index
+}
+
+// hearReplicated records what tellReplicated has added. With a leader of the first release that is 0.
+func (m *member) hearReplicated(message *raftpb.Message) {
+	if message.GetTerm() >= m.log.hard.Term {
+		m.replicated.Store(message.GetRejectHint())
+	}
 }
 
 // reached returns the index up to which a member has the log, or will have it, as far as the leader can tell.

@@ -84,6 +84,40 @@ func TestAShortAbsenceCostsOnlyWhatWasMissed(t *testing.T) {
 	b.returns(0)
 }
 
+// TestNoMemberKeepsWhatAllHave, so that it is gone before a flush writes it again.
+func TestNoMemberKeepsWhatAllHave(t *testing.T) {
+	b := passingThrough(t)
+	for id, a := range b.stage.actors {
+		if held := a.host.HeldBytes(); held > cheapMost { // this machine has its live batches in its state, so snapshots are 3 MiB apart
+			t.Errorf("node %d holds %d bytes", id, held)
+		}
+	}
+	b.returns(0)
+}
+
+// TestFollowersKeepWhatOneLacks: the next leader sends it entries, and no state.
+func TestFollowersKeepWhatOneLacks(t *testing.T) {
+	b := passingThrough(t)
+	b.without(640)
+	must(t, b.transfer(2))
+	must(t, b.run(3))
+	if !b.stage.actors[2].member.leading {
+		t.Fatalf("the second does not lead:\n%s", b.status())
+	}
+	b.returns(0)
+}
+
+// passingThrough is a group with the usual options that has written 6 MiB, of which next to nothing lives.
+func passingThrough(t *testing.T) *backlog {
+	t.Helper()
+	b := &backlog{play: ledByTheFirstWith(t, Options{}), size: 8 << 10}
+	for _, a := range b.stage.actors {
+		a.machine.backlog = 1
+	}
+	b.write(768)
+	return b
+}
+
 // TestAGrowingBacklogIsSentAsEntries, however much was missed: they are kept anyway.
 func TestAGrowingBacklogIsSentAsEntries(t *testing.T) {
 	b := newBacklog(t, 100, 1000)

@@ -173,8 +173,9 @@ func (a *actor) start() error {
 type ends struct{ *actor }
 
 // Send implements Network.
-func (e ends) Send(to uint64, data []byte, urgent bool) {
+func (e ends) Send(to uint64, parts [][]byte, urgent bool) {
 	if l := e.stage.link(e.id, to); !l.cut {
+		data := slices.Concat(parts...)
 		l.messages, l.urgent[&data[0]] = append(l.messages, data), urgent
 	}
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"fmt"
 
 	"google.golang.org/grpc/mem"
@@ -31,13 +32,22 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch into := v.(type) {
 	case *[]byte:
-		*into = data.Materialize()
+		*into = joined(data)
 	case *mem.Buffer:
 		*into = data.MaterializeToBuffer(buffers{})
 	default:
 		return fmt.Errorf("transport: bytes cannot be received as %T", v)
 	}
 	return nil
+}
+
+// joined is BufferSlice.Materialize without zeroing the memory first.
+func joined(data mem.BufferSlice) []byte {
+	parts := make([][]byte, 0, 16)
+	for _, part := range data {
+		parts = append(parts, part.ReadOnlyData())
+	}
+	return bytes.Join(parts, nil)
 }
 
 // buffers is the pool that gRPC reads into. gRPC's own pool zeroes each buffer, although it is overwritten immediately.

@@ -59,9 +59,9 @@ func (h handler) Stream(from uint64, r io.Reader) error { return h.host.ReceiveS
 type raft struct{ *transport.Transport }
 
 // Send implements raftlog.Network. What is lost is sent again.
-func (r raft) Send(to uint64, data []byte, urgent bool) {
-	if !urgent || r.Transport.Send(to, transport.Pulse, data) != nil {
-		_ = r.Transport.Send(to, transport.Raft, data)
+func (r raft) Send(to uint64, parts [][]byte, urgent bool) {
+	if !urgent || r.Transport.Send(to, transport.Pulse, parts...) != nil {
+		_ = r.Transport.Send(to, transport.Raft, parts...)
 	}
 }
 
