@@ -2,6 +2,7 @@ package budget
 
 import (
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
@@ -19,6 +20,8 @@ const (
 	collectorMost  = 64 << 20
 	// liveLeast is the minimum live heap that Go assumes.
 	liveLeast = 4 << 20
+	// sampleLeast is the shortest time over which the allocation rate is measured.
+	sampleLeast = 100 * time.Millisecond
 )
 
 // heap holds what the collector's headroom depends on, in bytes.
@@ -34,11 +37,12 @@ func (h heap) gcPercent(most uint64) int {
 	return int(100 * room / max(h.live, liveLeast))
 }
 
-// Pacer adjusts the headroom of Go's collector, once a second.
+// Pacer adjusts the headroom of Go's collector: once a second, and sooner when it runs often, as at the start of a burst.
 type Pacer struct {
-	most    atomic.Uint64
-	stop    chan struct{}
-	stopped chan struct{}
+	most      atomic.Uint64
+	collected chan struct{} // closed after the next collection; owner: run
+	stop      chan struct{}
+	stopped   chan struct{}
 }
 
 // OpenPacer starts a Pacer, which does nothing if the variable GOGC is set.
@@ -49,6 +53,7 @@ func OpenPacer(budget uint64) *Pacer {
 		close(c.stopped)
 		return c
 	}
+	c.collected = nextCollection()
 	go c.run()
 	return c
 }
@@ -64,23 +69,41 @@ func (c *Pacer) run() {
 	defer debug.SetGCPercent(usual)
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	metrics.Read(samples)
-	set, before := 100, samples[1].Value.Uint64()
-	tick := time.Tick(time.Second)
-	for {
-		select {
-		case <-c.stop:
-			return
-		case <-tick:
+	set, before, at := 100, samples[1].Value.Uint64(), time.Now()
+	for tick := time.Tick(time.Second); c.await(tick); {
+		passed := time.Since(at)
+		if passed < sampleLeast {
+			continue
 		}
 		metrics.Read(samples)
 		live, all := samples[0].Value.Uint64(), samples[1].Value.Uint64()
-		want := heap{live: live, scanned: samples[2].Value.Uint64(), perSecond: all - before}.gcPercent(c.most.Load())
-		before = all
+		rate := uint64(float64(all-before) / passed.Seconds())
+		want := heap{live: live, scanned: samples[2].Value.Uint64(), perSecond: rate}.gcPercent(c.most.Load())
+		before, at = all, time.Now()
 		if want > set+set/8 || want < set-set/8 { // setting it briefly stops the world
 			set = want
 			debug.SetGCPercent(set)
 		}
 	}
+}
+
+// await waits for a tick or the end of a collection. It returns false once the Pacer is closed.
+func (c *Pacer) await(tick <-chan time.Time) bool {
+	select {
+	case <-c.stop:
+		return false
+	case <-c.collected:
+		c.collected = nextCollection()
+	case <-tick:
+	}
+	return true
+}
+
+// nextCollection returns a channel that is closed after the next garbage collection.
+func nextCollection() chan struct{} {
+	done := make(chan struct{})
+	runtime.AddCleanup(new(*int), func(done chan struct{}) { close(done) }, done) // a pointer: smaller values may share their memory
+	return done
 }
 
 // Close restores the collector's previous setting.

@@ -1,8 +1,10 @@
 package budget
 
 import (
+	"runtime"
 	"runtime/debug"
 	"testing"
+	"time"
 )
 
 // TestTheCollectorHasRoomUnderLoad: for what is allocated in a quarter of a second, as far as the budget goes, and at rest for half
@@ -37,5 +39,16 @@ func TestTheCollectorHasRoomUnderLoad(t *testing.T) {
 	}
 	if usual := debug.SetGCPercent(100); usual != 100 {
 		t.Errorf("%d %% are left behind", usual)
+	}
+}
+
+// TestThePacerWakesAfterEachCollection, so that a burst does not wait a second for its headroom.
+func TestThePacerWakesAfterEachCollection(t *testing.T) {
+	c := &Pacer{stop: make(chan struct{}), collected: nextCollection()}
+	defer time.AfterFunc(time.Minute, func() { close(c.stop) }).Stop()
+	for range 3 {
+		if runtime.GC(); !c.await(nil) {
+			t.Fatal("it has missed a collection")
+		}
 	}
 }
