@@ -62,6 +62,8 @@ type Cluster struct {
 	Patience time.Duration
 	// Backlog is how many bytes may be pending on this node for one group. Default 64 MiB, minimum 1 MiB.
 	Backlog int
+	// LeaderLocator applies to new queues that have none by argument or policy. Only client-local has an effect. Default: they are spread.
+	LeaderLocator string
 	// Picture reports whether this node's metadata is fresh enough to route by. Nil: it always is.
 	Picture Picture
 	// Others are the other nodes that change the metadata. Nil: changes do not wait for them.

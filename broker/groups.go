@@ -76,7 +76,7 @@ func (g *groups) place(c *topology.Catalog, q *topology.Queue) uint64 {
 	if node := q.WantedLeader(); node != 0 && g.cluster != nil {
 		wishes = append(wishes, func(id uint64) bool { return g.links.LeaderOf(id) == node }, g.onlyOn(node))
 	}
-	if q.LeaderLocator(c) == "client-local" {
+	if g.leaderLocator(c, q) == "client-local" {
 		wishes = append(wishes, g.links.Leading, g.onlyOn(g.node))
 	}
 	for _, wish := range append(wishes, func(uint64) bool { return true }) {
@@ -85,6 +85,14 @@ func (g *groups) place(c *topology.Catalog, q *topology.Queue) uint64 {
 		}
 	}
 	return ids[number%uint64(len(ids))]
+}
+
+// leaderLocator returns a new queue's own locator, or else the node's.
+func (g *groups) leaderLocator(c *topology.Catalog, q *topology.Queue) string {
+	if own := q.LeaderLocator(c); own != "" || g.cluster == nil {
+		return own
+	}
+	return g.cluster.LeaderLocator
 }
 
 // onlyOn returns a test for groups whose only member is on a node. It will lead them, even if they are too new to have a leader.

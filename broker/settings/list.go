@@ -78,6 +78,8 @@ var nodeSettings = []Setting{
 	{Name: "cluster_backlog", Kind: Size, Default: "64MiB", Text: "bytes that may wait on this node for one group of queues; at least 1MiB"},
 	{Name: "finalise_upgrade", Kind: Choice, Choices: []string{"second_start", "at_once", "manual"}, Default: "second_start", Text: "when to switch to a newer version's format, which rules out a rollback. second_start: a single broker at its second start with that version, a cluster as with manual; at_once: as soon as all nodes support it; manual: on enable_feature_flag all"},
 	{Name: "role", Kind: Choice, Choices: []string{"both", "frontend", "backend"}, Default: "both", Text: "role of the node: a frontend holds no durable queues, a backend accepts no AMQP connections"},
+	{Name: "queue_leader_locator", Text: "client-local: a new queue is led by the node that declares it, unless an argument or a policy says otherwise; with any other value queues are spread"},
+	{Name: "queue_master_locator", Text: "old name of queue_leader_locator"},
 	{Name: "quorum_queue.initial_cluster_size", Kind: Number, Least: 1, Default: "3", Text: "default number of replicas of a durable queue of any type; even numbers are rounded up, and the maximum is 7"},
 	{Name: "quorum_queue.property_equivalence.relaxed_checks_on_redeclaration", Kind: Boolean, Default: "false", Text: "let clients declare an existing quorum queue as a classic one"},
 	{Name: "quorum_queue.continuous_membership_reconciliation.enabled", Kind: Boolean, Default: "false", Text: "grow existing quorum queues, with their groups, to the target-group-size of their policies"},

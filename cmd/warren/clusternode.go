@@ -79,6 +79,7 @@ func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog
 	}
 	node.Configure(config)
 	config.Cluster.Patience, config.Cluster.Backlog = s.values.Duration("cluster_patience"), backlogBytes(s.values)
+	config.Cluster.LeaderLocator = cmp.Or(s.values.Text("queue_leader_locator"), s.values.Text("queue_master_locator"))
 	s.logger.Info().Uint64("node", node.Self.ID).Str("address", node.Self.Address).Msg("joined the cluster")
 	s.cluster, s.logs = node, node.Host()
 	return s.noteBegun(&o)
