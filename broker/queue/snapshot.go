@@ -29,11 +29,15 @@ var checksums = crc32.MakeTable(crc32.Castagnoli)
 // snapshotChunk is how many bytes are buffered before they are written.
 const snapshotChunk = 256 << 10
 
+// queueRoom is the first size of that buffer for each queue. Small sets are written many times a second.
+const queueRoom = 1 << 10
+
 // Snapshot writes the whole state. Two sets that applied the same entries write the same bytes.
 func (s *Set) Snapshot(to io.Writer) error {
 	sum := crc32.New(checksums)
 	summed := io.MultiWriter(sum, to)
-	w := codec.Writer(s.appendVersion(nil))
+	room := min(1+len(s.queues), snapshotChunk/queueRoom) * queueRoom
+	w := codec.Writer(s.appendVersion(make([]byte, 0, room+room/4)))
 	s.codeShared(w, true)
 	codec.Count(w, len(s.queues))
 	for _, id := range s.ids() {
