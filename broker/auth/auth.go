@@ -62,6 +62,7 @@ type Authority struct {
 	algorithm    atomic.Pointer[string]
 	loopbackOnly atomic.Pointer[[]string]
 	forgotten    atomic.Pointer[time.Time] // grants requested before this are stale
+	outage       atomic.Pointer[outage]
 	cache        cache
 	throttle     throttle
 	tickets      sync.Map // principals by ticket: lets a logged-in user open an in-process connection

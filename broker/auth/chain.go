@@ -63,7 +63,7 @@ func (a *Authority) ask(c *Credentials, chain []Step) (Principal, error) {
 		switch {
 		case err == nil || errors.Is(err, ErrLoopback):
 			return p, err
-		case !errors.Is(err, ErrRefused):
+		case a.unanswered(err):
 			failure = err
 			a.Logger.Warn().Err(err).Str("user", c.User).Msg("a login could not be checked")
 		case err.Error() != ErrRefused.Error():

@@ -167,7 +167,8 @@ func (p Principal) Expires() time.Time {
 	return p.rights.expires()
 }
 
-// Renew replaces the secret, for example with a fresh token, whose permissions apply immediately. For most back ends it changes nothing.
+// Renew replaces the secret, for example with a fresh token, whose permissions apply immediately. Other back ends ignore the secret,
+// but are asked again about each permission at its next use.
 func (p Principal) Renew(secret Secret) (changed bool, err error) {
 	if p.rights == nil {
 		return false, nil

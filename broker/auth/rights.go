@@ -75,7 +75,7 @@ func (r *rights) ask(q Question) error {
 	switch {
 	case err == nil && !may.AtOnce:
 		r.note(q, began)
-	case err != nil && !errors.Is(err, ErrRefused):
+	case r.authority.unanswered(err):
 		r.authority.Logger.Warn().Err(err).Str("user", r.user).Str("vhost", q.VHost).Msg("a permission could not be checked, and is refused")
 	}
 	return err
@@ -163,7 +163,7 @@ func (r *rights) recheck(ctx context.Context, may *Account, q Question) error {
 	case l != nil:
 		l.asked, l.rechecked = began, nil
 	}
-	silent := err != nil && !errors.Is(err, ErrRefused)
+	silent := r.authority.unanswered(err)
 	r.silent.Store(silent)
 	if silent && r.authority.shouldWarn() {
 		r.authority.Logger.Warn().Err(err).Str("user", r.user).Str("vhost", q.VHost).Msg("permissions could not be checked again, and stay")
@@ -180,7 +180,7 @@ func (r *rights) expires() time.Time {
 	return may
 }
 
-// renew switches to the accounts for a new secret and reports whether anything changed.
+// renew switches to the accounts for a new secret and reports whether they differ.
 func (r *rights) renew(secret Secret) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.authority.patience())
 	defer cancel()
@@ -195,13 +195,20 @@ func (r *rights) renew(secret Secret) (changed bool, err error) {
 			return false, err
 		}
 	}
-	if freshWho == who && freshMay == may {
-		return false, nil
-	}
 	r.who.Store(freshWho)
 	r.may.Store(freshMay)
+	r.outdate()
+	return freshWho != who || freshMay != may, nil
+}
+
+// outdate makes all grants overdue.
+func (r *rights) outdate() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, g := range r.grants {
+		g.asked = time.Time{}
+	}
 	r.changes.Add(1)
-	return true, nil
 }
 
 // renewed returns the account for a new secret, or have if that does not support renewal.

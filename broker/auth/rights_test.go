@@ -133,3 +133,21 @@ func TestASilentBackEndIsWaitedForOnce(t *testing.T) {
 		}
 	})
 }
+
+// TestAnOutageIsReportedForAMinute; a denial is none.
+func TestAnOutageIsReportedForAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGranting(t, 0)
+		g.revoked.Store(true)
+		g.use("q")
+		denied := g.Outage()
+		g.takes.Store(int64(time.Hour))
+		g.use("q")
+		time.Sleep(59 * time.Second)
+		silent := g.Outage()
+		time.Sleep(2 * time.Second)
+		if denied != nil || silent == nil || g.Outage() != nil {
+			t.Errorf("after a denial: %v; after silence: %v; a minute later: %v", denied, silent, g.Outage())
+		}
+	})
+}

@@ -23,6 +23,18 @@ func (w *writer) reviewLater() {
 	}
 }
 
+// reviewNow checks the consumers' permissions ahead of time. A back end is asked in the background, unless a review is in flight.
+func (w *writer) reviewNow() {
+	if w.principal.ReviewEvery() == 0 {
+		catalog := w.env.Editor.Catalog()
+		w.cancelForbidden(func(queue string) bool {
+			return w.principal.Authorize(catalog, w.vhost, topology.Read, "queue", queue) == nil
+		})
+	} else if w.reviewing != nil && w.reviewing.Stop() {
+		w.review()
+	}
+}
+
 func (w *writer) stopReviews() {
 	if w.reviewing != nil {
 		w.reviewing.Stop()

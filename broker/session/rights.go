@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/auth"
-	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -44,30 +43,22 @@ func (r *reader) stopExpiry() {
 	}
 }
 
-// updateSecret replaces the token that the client logged in with. The new permissions apply immediately, also to consumers: those whose
-// queue the user may no longer read are cancelled.
+// updateSecret replaces the token that the client logged in with. Whatever it logged in with, its permissions are checked again, as in
+// RabbitMQ: consumers whose queue the user may no longer read are cancelled.
 func (r *reader) updateSecret(m *protocol.ConnectionUpdateSecret) {
-	changed, err := r.principal.Renew(auth.Secret(m.NewSecret))
-	if err != nil {
+	if _, err := r.principal.Renew(auth.Secret(m.NewSecret)); err != nil {
 		r.env.Logins.Warn().Uint64("conn", r.id).Str("user", r.principal.Name()).Err(err).Msg("a new secret is refused")
 		r.refuse(protocol.Errorf(protocol.CodeNotAllowed, "New secret was refused by one of the backends"), m.ID())
 		return
 	}
-	if changed {
-		if refusal := r.principal.Enter(r.catalog(), r.vhost); refusal != nil {
-			r.refuse(refusal, m.ID())
-			return
-		}
-		r.refreshRights()
-		r.expireLogin()
+	if refusal := r.principal.Enter(r.catalog(), r.vhost); refusal != nil {
+		r.refuse(refusal, m.ID())
+		return
 	}
+	r.refreshRights()
+	r.expireLogin()
 	r.orderAfterPublishes(func(w *writer) {
-		if changed {
-			catalog := w.env.Editor.Catalog()
-			w.cancelForbidden(func(queue string) bool {
-				return w.principal.Authorize(catalog, w.vhost, topology.Read, "queue", queue) == nil
-			})
-		}
+		w.reviewNow()
 		w.sendOnChannel0(&protocol.ConnectionUpdateSecretOk{})
 	})
 }

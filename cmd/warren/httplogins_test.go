@@ -172,6 +172,9 @@ func TestABackEndThatFailsLetsNobodyIn(t *testing.T) {
 			t.Errorf("%s: bob is in", what)
 		}
 		e.logs("could not be checked", what)
+		if _, found := e.api("app", "app", "GET", "/warren/doctor", ""); !strings.Contains(found, what) || strings.Contains(found, "password") {
+			t.Errorf("%s: the doctor finds %s", what, found)
+		}
 		e.mustDial("app", "app", "/") // the next link of the chain
 		publish()
 	}
@@ -256,6 +259,39 @@ func TestANoOfABackEndReachesWhoWaits(t *testing.T) {
 	if err := soon(t, "the connection is closed", closed); err == nil || err.Code != amqp.NotAllowed || !strings.Contains(err.Reason, "access to vhost '/' refused for user 'bob'") {
 		t.Errorf("who may no longer be in the vhost hears %v", err)
 	}
+}
+
+// TestANewSecretRechecksPermissions long before they are due: those of consumers, of publishers, and for the vhost. A failure revokes none.
+func TestANewSecretRechecksPermissions(t *testing.T) {
+	j := newJudge(t, fair)
+	e := enter(t, "auth_backends.1 = http\nauth_cache.cache_ttl = 3600000\n"+j.paths())
+	conn := e.mustDial("bob", "s3cret &=", "/")
+	ch, err := conn.Channel()
+	if err != nil {
+		t.Fatal(err)
+	}
+	declared(t, ch, "bob.q", nil)
+	publish := func() error {
+		return errors.Join(ch.Publish("amq.direct", "x", false, false, amqp.Publishing{}), ch.Qos(1, 0, false))
+	}
+	cancelled := ch.NotifyCancel(make(chan string, 1))
+	if _, err := ch.Consume("bob.q", "c", false, false, false, false, nil); err != nil || publish() != nil {
+		t.Fatal("bob cannot work:", err)
+	}
+	j.says(func(path string, _ *http.Request) string {
+		return map[string]string{"/auth/vhost": "allow", "/auth/resource": "deny"}[path]
+	})
+	if err := conn.UpdateSecret("any", ""); err != nil {
+		t.Fatal(err)
+	}
+	soon(t, "the consumer is cancelled", cancelled)
+	eventually(t, "the publisher is refused", func() bool { return publish() != nil })
+	j.says(func(string, *http.Request) string { return "<html>" })
+	if err := conn.UpdateSecret("any", ""); err != nil {
+		t.Fatal("while the service fails:", err)
+	}
+	j.says(func(string, *http.Request) string { return "deny" })
+	eventually(t, "the connection is closed", func() bool { return conn.UpdateSecret("any", "") != nil })
 }
 
 // TestAnswersAreCached for as long as the setting says, and no longer.
