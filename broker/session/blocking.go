@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -50,14 +51,14 @@ func (w *writer) settleIfBlocked() bool {
 
 // settleFirst handles the first order that acks must not pass, and reports whether they may now.
 func (w *writer) settleFirst() bool {
-	at, o := w.box.firstUnpassable()
+	at, o, waiting := w.box.firstUnpassable()
 	if o.early != nil {
 		o.early(w)
 		w.acked = true // its commands are submitted like acks
 		return true
 	}
 	n := 0
-	for ; n < len(o.acks) && w.needsNoOutput(&o.acks[n]); n++ {
+	for ; n < len(o.acks) && !slices.Contains(waiting, o.acks[n].channel) && w.needsNoOutput(&o.acks[n]); n++ {
 		w.acked = true
 		w.acknowledge(&o.acks[n])
 	}

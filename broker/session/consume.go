@@ -60,6 +60,7 @@ func (r *reader) basicConsume(c *channel, m *protocol.BasicConsume) {
 	wish.Arguments = append(protocol.RawTable(nil), m.Arguments...)
 	r.park(c)
 	r.orderAfterPublishes(func(w *writer) { w.consume(c, &wish) })
+	r.confineOrder(c)
 }
 
 // refuseConsumer rejects a basic.consume. If the tag is in use, that error takes precedence.
@@ -146,6 +147,7 @@ func (r *reader) basicGet(c *channel, m *protocol.BasicGet) {
 	r.takeGet(c, q)
 	r.park(c)
 	r.orderAfterPublishes(func(w *writer) { w.get(c, q, m.NoAck) })
+	r.confineOrder(c)
 }
 
 func (r *reader) queuePurge(c *channel, m *protocol.QueuePurge) {

@@ -15,7 +15,7 @@ import (
 // noteUncertainExclusive records that a failed declaration may still create an exclusive queue.
 func (r *reader) noteUncertainExclusive(d *topology.QueueDeclaration) {
 	if q := r.queue(topology.CleanName(d.Name)); d.Exclusive && r.env.Replicated && (q == nil || q.Owner == r.owner()) {
-		r.order(func(w *writer) { w.ownsMore = true })
+		r.orderPassable(func(w *writer) { w.ownsMore = true })
 	}
 }
 

@@ -12,23 +12,73 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
+// workerBehind returns a client whose writer is blocked. On channel 1 it consumes q, and has read the first of its 4 messages. Channel 2 is open.
+func (n *node) workerBehind() *piped {
+	p := n.pipe(0)
+	p.fill("results", 0)
+	p.fill("q", 1)
+	p.send(2, &protocol.ChannelOpen{})
+	want[*protocol.ChannelOpenOk](p)
+	p.send(1, &protocol.BasicQos{PrefetchCount: 2}, &protocol.BasicConsume{Queue: "q", ConsumerTag: "mine"})
+	want[*protocol.BasicQosOk](p)
+	want[*protocol.BasicConsumeOk](p)
+	want[*protocol.BasicDeliver](p)
+	synctest.Wait()
+	n.pipe(0).floodTo("q", 1, 3, 1<<16) // the first delivery is not read
+	time.Sleep(time.Second)
+	return p
+}
+
+// TestWhichRequestsAnAckPasses while the writer is blocked: none that changes what its tag means.
+func TestWhichRequestsAnAckPasses(t *testing.T) {
+	type methods = []protocol.Method
+	for name, c := range map[string]struct {
+		channel  uint16
+		requests methods
+		left     uint64
+	}{
+		"qos":             {1, methods{&protocol.BasicQos{PrefetchCount: 5}}, 3},
+		"another close":   {2, methods{&protocol.ChannelClose{}}, 3},
+		"another consume": {2, methods{&protocol.BasicConsume{Queue: "results"}}, 3},
+		"another get":     {2, methods{&protocol.BasicGet{Queue: "results"}}, 3},
+		"another error":   {2, methods{&protocol.BasicGet{Queue: "none"}, &protocol.ChannelCloseOk{}}, 3},
+		"another recover": {2, methods{&protocol.BasicRecover{Requeue: true}}, 3},
+		"its own recover": {1, methods{&protocol.BasicRecover{Requeue: true}}, 4},
+		"its own close":   {1, methods{&protocol.ChannelClose{}, &protocol.ChannelOpen{}}, 4},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.workerBehind()
+			p.send(c.channel, c.requests...)
+			p.send(1, &protocol.BasicAck{DeliveryTag: 1})
+			time.Sleep(time.Second)
+			if q := n.countsOf("q"); q.Ready+q.Unacked != c.left {
+				t.Errorf("behind %s: %d ready and %d unacknowledged, want %d in all", name, q.Ready, q.Unacked, c.left)
+			}
+		})
+	}
+}
+
+// TestACancelPassesNoConsume: without a consumer, an auto-delete queue would end with its messages.
+func TestACancelPassesNoConsume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.workerBehind()
+		p.send(2, &protocol.BasicConsume{Queue: "q", NoWait: true})
+		p.send(1, &protocol.BasicCancel{ConsumerTag: "mine", NoWait: true}, &protocol.BasicAck{DeliveryTag: 1})
+		time.Sleep(time.Second)
+		if n.countsOf("q").Consumers == 0 {
+			t.Error("the queue has no consumer")
+		}
+	})
+}
+
 // TestAWorkerThatIsBehindCancels: it is given nothing more, and its acks hold up no other channel, although the writer is blocked.
 func TestAWorkerThatIsBehindCancels(t *testing.T) {
 	for tag, ready := range map[string]int{"mine": 2, "unknown": 1} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newSilentNode(t)
-			p := n.pipe(0)
-			p.fill("results", 0)
-			p.fill("q", 1)
-			p.send(2, &protocol.ChannelOpen{})
-			want[*protocol.ChannelOpenOk](p)
-			p.send(1, &protocol.BasicQos{PrefetchCount: 2}, &protocol.BasicConsume{Queue: "q", ConsumerTag: "mine"})
-			want[*protocol.BasicQosOk](p)
-			want[*protocol.BasicConsumeOk](p)
-			want[*protocol.BasicDeliver](p)
-			synctest.Wait()
-			n.pipe(0).floodTo("q", 1, 3, 1<<16) // the first delivery is not read
-			time.Sleep(time.Second)
+			p := n.workerBehind()
 			p.send(1, &protocol.BasicCancel{ConsumerTag: tag, NoWait: true}, &protocol.BasicAck{DeliveryTag: 1})
 			p.send(2, &protocol.QueueDeclare{Queue: "results", Durable: true, NoWait: true})
 			p.floodTo("results", 2, 1, 0)

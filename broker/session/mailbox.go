@@ -47,6 +47,7 @@ type order struct {
 	bytes    int           // that do carries for the client
 	passable bool          // acks that were posted later may be settled first
 	early    func(*writer) // or they may after this, which writes nothing
+	channel  uint16        // or those of all other channels may; 0: none
 }
 
 // unroutedSpan is consecutive messages that went to no queue, so their confirms need no group's answer.
@@ -192,18 +193,27 @@ func joins(last, next *group.Event) bool {
 		last.Number+uint64(last.Count) == next.Number
 }
 
-// firstUnpassable returns the first order that has acks, or that acks must not pass, and its index. An order with early is passable from
-// then on. The writer must not take orders until the caller has handled it.
-func (b *mailbox) firstUnpassable() (at int, first order) {
+// firstUnpassable returns the first order that has acks, or that no ack may pass, its index, and the channels whose acks must wait for an
+// order before it. An order that is returned with early is passable from then on. The writer must not take orders until the caller has
+// handled it.
+func (b *mailbox) firstUnpassable() (at int, first order, waiting []uint16) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	at = slices.IndexFunc(b.orders, func(o order) bool { return len(o.acks) > 0 || o.do != nil && !o.passable })
-	if at < 0 {
-		return 0, order{}
+	for i := range b.orders {
+		switch o := &b.orders[i]; {
+		case len(o.acks) > 0:
+			return i, *o, waiting
+		case o.do == nil || o.passable:
+		case o.channel != 0:
+			waiting = append(waiting, o.channel)
+		case o.early != nil && len(waiting) == 0: // a cancel that passed a consume could end an auto-delete queue
+			o.passable = true
+			return i, *o, nil
+		default:
+			return 0, order{}, nil
+		}
 	}
-	first = b.orders[at]
-	b.orders[at].passable = first.early != nil
-	return at, first
+	return 0, order{}, nil
 }
 
 // dropAcks removes the first n acks of an order.

@@ -106,6 +106,7 @@ func (r *reader) reply(c *channel, m protocol.Method) {
 func (r *reader) channelClose(c *channel) {
 	c.content = content{}
 	r.orderAfterPublishes(func(w *writer) { w.closeChannel(c) })
+	r.confineOrder(c)
 	r.dropChannel(c)
 }
 
@@ -134,6 +135,7 @@ func (r *reader) basicQos(c *channel, m *protocol.BasicQos) {
 		w.limitChannel(c.number, limit)
 		w.reply(c.number, &protocol.BasicQosOk{})
 	})
+	r.orders[len(r.orders)-1].passable = true
 }
 
 func (r *reader) confirmSelect(c *channel, m *protocol.ConfirmSelect) {
@@ -184,4 +186,5 @@ func (r *reader) basicRecover(c *channel, requeue bool, id protocol.MethodID, an
 			w.reply(c.number, &protocol.BasicRecoverOk{})
 		}
 	})
+	r.confineOrder(c)
 }

@@ -53,7 +53,7 @@ func (r *reader) rejectUnrouted(c *channel) {
 		r.unsent(c.content.properties)
 		number := c.next
 		c.next++
-		r.order(func(w *writer) { w.refusedPublish(c.number, 0, number, 1) })
+		r.orderPassable(func(w *writer) { w.refusedPublish(c.number, 0, number, 1) })
 	}
 }
 

@@ -193,6 +193,9 @@ func (r *reader) orderPassable(do func(*writer)) {
 	r.orders[len(r.orders)-1].passable = true
 }
 
+// confineOrder lets the acks of all channels but c pass the last order: see settleIfBlocked.
+func (r *reader) confineOrder(c *channel) { r.orders[len(r.orders)-1].channel = c.number }
+
 func (r *reader) closeAcks() {
 	if len(r.acks) > 0 {
 		r.orders = append(r.orders, order{acks: r.acks})
@@ -352,6 +355,7 @@ func (r *reader) afterFailure(c *channel, f protocol.Frame) {
 		c.closed.answered.Store(time.Now().UnixNano())
 		r.dropChannel(c)
 		r.order(func(w *writer) { w.freeChannel(c) })
+		r.confineOrder(c)
 	case protocol.ChannelCloseID:
 		r.channelClose(c)
 	}
@@ -391,6 +395,7 @@ func (r *reader) fail(c *channel, refusal *protocol.Error, method protocol.Metho
 	c.failed.Store(true)
 	r.forgetTransaction(c)
 	r.order(func(w *writer) { w.failChannel(c, refusal) })
+	r.confineOrder(c)
 }
 
 // asRefusal converts any error to one that can be sent to the client.
