@@ -37,7 +37,22 @@ func (h heap) gcPercent(most uint64) int {
 	return int(100 * room / max(h.live, liveLeast))
 }
 
-// Pacer adjusts the headroom of Go's collector: once a second, and sooner when it runs often, as at the start of a burst.
+// meter measures how fast a total grows.
+type meter struct {
+	total, perSecond uint64
+	at               time.Time
+}
+
+// rate returns the growth per second over the last period of at least sampleLeast.
+func (m *meter) rate(total uint64, now time.Time) uint64 {
+	if passed := now.Sub(m.at); passed >= sampleLeast {
+		*m = meter{total, uint64(float64(total-m.total) / passed.Seconds()), now}
+	}
+	return m.perSecond
+}
+
+// Pacer adjusts the headroom of Go's collector, once a second and after each collection. Go takes it as a percentage of the live heap, which
+// messages in flight can multiply from one collection to the next.
 type Pacer struct {
 	most      atomic.Uint64
 	collected chan struct{} // closed after the next collection; owner: run
@@ -69,17 +84,11 @@ func (c *Pacer) run() {
 	defer debug.SetGCPercent(usual)
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	metrics.Read(samples)
-	set, before, at := 100, samples[1].Value.Uint64(), time.Now()
+	set, allocated := 100, meter{total: samples[1].Value.Uint64(), at: time.Now()}
 	for tick := time.Tick(time.Second); c.await(tick); {
-		passed := time.Since(at)
-		if passed < sampleLeast {
-			continue
-		}
 		metrics.Read(samples)
-		live, all := samples[0].Value.Uint64(), samples[1].Value.Uint64()
-		rate := uint64(float64(all-before) / passed.Seconds())
-		want := heap{live: live, scanned: samples[2].Value.Uint64(), perSecond: rate}.gcPercent(c.most.Load())
-		before, at = all, time.Now()
+		rate := allocated.rate(samples[1].Value.Uint64(), time.Now())
+		want := heap{live: samples[0].Value.Uint64(), scanned: samples[2].Value.Uint64(), perSecond: rate}.gcPercent(c.most.Load())
 		if want > set+set/8 || want < set-set/8 { // setting it briefly stops the world
 			set = want
 			debug.SetGCPercent(set)

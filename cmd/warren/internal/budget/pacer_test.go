@@ -52,3 +52,14 @@ func TestThePacerWakesAfterEachCollection(t *testing.T) {
 		}
 	}
 }
+
+// TestTheRateHoldsBetweenCollectionsThatComeQuickly, so that the headroom can be set after each of them.
+func TestTheRateHoldsBetweenCollectionsThatComeQuickly(t *testing.T) {
+	began := time.Now()
+	m := meter{at: began}
+	for _, step := range []struct{ ms, total, rate uint64 }{{1, 500, 0}, {250, 1000, 4000}, {251, 1500, 4000}, {750, 1500, 1000}} {
+		if got := m.rate(step.total, began.Add(time.Duration(step.ms)*time.Millisecond)); got != step.rate {
+			t.Errorf("%+v: %d", step, got)
+		}
+	}
+}
