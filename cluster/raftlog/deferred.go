@@ -40,11 +40,16 @@ func (d *deferred) setTimer() {
 	d.timed, d.taken = true, false
 	time.AfterFunc(deferTime, func() {
 		for _, m := range d.overdue() {
-			m.makeDue()
-			m.early.overdue.Store(true)
-			m.worker.markDirty(m)
+			m.endDeferral()
 		}
 	})
+}
+
+// endDeferral has the waiting batches proposed, and the early entries synced.
+func (m *member) endDeferral() {
+	m.makeDue()
+	m.early.overdue.Store(true)
+	m.worker.markDirty(m)
 }
 
 // overdue returns the members if the first of them has waited since the timer was set. Otherwise they get another period.

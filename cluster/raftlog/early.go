@@ -15,7 +15,7 @@ import (
 type early struct {
 	proposed int         // early entries that raft has not yet returned for writing
 	unsynced bool        // some are written, and no sync has followed
-	overdue  atomic.Bool // they have waited long enough for one
+	overdue  atomic.Bool // they have waited long enough for one, perhaps as deferrable batches
 }
 
 // noteEarly counts a proposed entry if all its batches are early and the node has no peers.
@@ -37,14 +37,13 @@ func (m *member) appendEarly(r *round, list []*raftpb.Entry) {
 	m.appendEntries(r.write(m), list)
 	if !m.early.unsynced && !r.synced {
 		m.early.unsynced = true
-		m.early.overdue.Store(false)
 		m.worker.deferred.add(m)
 	}
 }
 
 // syncEarly requests a sync for overdue early entries. A sync needs something to write, so it writes the hard state.
 func (m *member) syncEarly(r *round) {
-	if m.early.unsynced && m.early.overdue.Load() {
+	if m.early.overdue.Swap(false) && m.early.unsynced {
 		m.early.unsynced, r.synced = false, true
 		m.entries.SetHardState(r.write(m), m.log.hard)
 	}

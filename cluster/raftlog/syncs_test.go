@@ -141,6 +141,23 @@ func TestEarlyBatchesAreSyncedWhenNothingFollows(t *testing.T) {
 	}
 }
 
+// TestADeferredEarlyBatchWaitsOnce: the timer that ends its deferral also has it synced.
+func TestADeferredEarlyBatchWaitsOnce(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	n := start(t, fs, Options{})
+	defer n.stop()
+	m := n.notes(1)
+	propose(t, m.log, 1, 1, "first")
+	m.wait(1)
+	n.holdTimer()
+	must(t, m.log.Propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 3, Seq: 1}, Deferrable: true, Early: true, Data: []byte("ack")}))
+	n.host.workers[0].call(m.log.(*member).endDeferral)
+	m.wait(2)
+	if kept := afterACrash(t, fs); len(kept) != 2 {
+		t.Errorf("the disk has %q", kept)
+	}
+}
+
 // TestAnEarlyBatchTakesNoOtherAlong: what shares its entry, or lies before it, is applied only when it is on the disk.
 func TestAnEarlyBatchTakesNoOtherAlong(t *testing.T) {
 	for _, deferrable := range []bool{false, true} {
