@@ -81,7 +81,7 @@ sim-cluster:
 
 ## torture: a broker that is killed 100 times while it is published to and consumed from
 torture:
-	$(GO) test -run 'TestTorture|TestKillsWhileABacklog' -v -count=1 -timeout 60m ./cmd/warren -args -cycles 100
+	$(GO) test -run 'TestTorture|TestKillsWhileABacklog|TestKillsAmong' -v -count=1 -timeout 60m ./cmd/warren -args -cycles 100
 
 ## deadletters: 4,000,000 dead letters in chains of three queues, of a broker that is killed five times
 deadletters:

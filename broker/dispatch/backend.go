@@ -47,6 +47,13 @@ func (b *Backend) SendMessage(channel uint16, number uint64, queues []queue.ID, 
 	b.batch.Publish(channel, number, queues, m)
 }
 
+// sendEarly is SendMessage for a message that may be delivered before it is on the disk: see queue.Batch.PublishEarly.
+func (b *Backend) sendEarly(channel uint16, queues []queue.ID, m *message.Message) {
+	before := b.batch.Len()
+	b.batch.PublishEarly(channel, queues, m)
+	b.early += b.batch.Len() - before
+}
+
 // ReceiveMessage asks the group for the next message of a queue.
 func (b *Backend) ReceiveMessage(next *queue.Get) { b.batch.Add(next) }
 

@@ -9,6 +9,7 @@ package dispatch
 import (
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/stats"
 	"github.com/warrenmq/warren/broker/topology"
@@ -21,6 +22,7 @@ type Publisher struct {
 	principal topology.Actor
 	vhost     string
 	Own       bool         // the broker itself publishes, and may use internal exchanges
+	Early     bool         // groups may deliver transient messages without confirms before they are on the disk
 	Board     *stats.Board // receives the exchanges' counts, if not nil
 	Old       func() bool  // reports that groups do not support queue.Unsent yet. Nil: they do
 	catalog   func() *topology.Catalog
@@ -166,7 +168,11 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 		}
 		backend.batch.CountElsewhere(i > 0 && p.Counting()) // the first group counts it
 		before := backend.batch.Spread()
-		backend.SendMessage(channel, number, g.Queues, m)
+		if number == 0 && p.Early && queue.Expendable(m) && !r.Held && g.Early(p.catalog()) {
+			backend.sendEarly(channel, g.Queues, m)
+		} else {
+			backend.SendMessage(channel, number, g.Queues, m)
+		}
 		p.spread += backend.batch.Spread() - before
 	}
 	return nil

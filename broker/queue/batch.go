@@ -9,7 +9,7 @@ import (
 
 // A publish command, after the command head:
 //
-//	0  flags    1 byte, publishConfirm and publishElsewhere
+//	0  flags    1 byte, publishConfirm, publishElsewhere and publishEarly
 //	1  channel  2 bytes
 //	3  number   8 bytes, of the first message, counted by the channel; 0 without confirms
 //	11 count    4 bytes, messages
@@ -19,6 +19,7 @@ import (
 const (
 	publishConfirm   = 1 << iota
 	publishElsewhere // another command counts these messages toward the publisher's usage; see Usage
+	publishEarly     // see Batch.PublishEarly
 )
 
 const publishHead = 23
@@ -39,7 +40,7 @@ type openPublish struct {
 	at      int // where it begins in data
 	count   uint32
 	channel uint16
-	confirm bool
+	mode    byte   // publishConfirm, publishEarly or 0
 	next    uint64 // the number that the next message must have to join it
 	targets []ID
 
@@ -115,9 +116,17 @@ func (b *Batch) CountElsewhere(elsewhere bool) {
 // Publish appends a message for the targets, which are borrowed until the batch is closed. number is the message's sequence number on its
 // channel if it is to be confirmed, otherwise 0.
 func (b *Batch) Publish(channel uint16, number uint64, targets []ID, m *message.Message) {
-	if !b.open.takes(channel, number, targets) {
+	var mode byte
+	if number != 0 {
+		mode = publishConfirm
+	}
+	b.publish(mode, channel, number, targets, m)
+}
+
+func (b *Batch) publish(mode byte, channel uint16, number uint64, targets []ID, m *message.Message) {
+	if !b.open.takes(mode, channel, number, targets) {
 		b.close()
-		b.begin(channel, number, targets)
+		b.begin(mode, channel, number, targets)
 	}
 	message.Bind(m, targets)
 	n := m.Length()
@@ -130,12 +139,9 @@ func (b *Batch) Publish(channel uint16, number uint64, targets []ID, m *message.
 	b.data = message.AppendRecord(b.data, m)
 }
 
-func (b *Batch) begin(channel uint16, number uint64, targets []ID) {
-	b.open = openPublish{at: len(b.data), channel: channel, confirm: number != 0, next: number, targets: targets}
-	var flags byte
-	if number != 0 {
-		flags = publishConfirm
-	}
+func (b *Batch) begin(mode byte, channel uint16, number uint64, targets []ID) {
+	b.open = openPublish{at: len(b.data), channel: channel, mode: mode, next: number, targets: targets}
+	flags := mode
 	if b.elsewhere {
 		flags |= publishElsewhere
 	}
@@ -161,8 +167,8 @@ func (b *Batch) close() {
 	b.open = openPublish{}
 }
 
-func (o *openPublish) takes(channel uint16, number uint64, targets []ID) bool {
-	if o.count == 0 || o.channel != channel || o.confirm != (number != 0) || number != o.next {
+func (o *openPublish) takes(mode byte, channel uint16, number uint64, targets []ID) bool {
+	if o.count == 0 || o.channel != channel || o.mode != mode || number != o.next {
 		return false
 	}
 	if len(targets) != len(o.targets) {
@@ -177,7 +183,7 @@ const perRecordFlags = message.FlagDelay | message.FlagCounts | message.FlagDedu
 
 // trackStride counts a record, and clears the stride unless all records are alike.
 func (o *openPublish) trackStride(stride uint32, m *message.Message) {
-	if o.confirm {
+	if o.mode == publishConfirm {
 		o.next++
 	}
 	o.count++

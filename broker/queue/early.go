@@ -3,6 +3,7 @@ package queue
 import (
 	"errors"
 
+	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -13,7 +14,8 @@ import (
 //
 //  1. A consumer's first SettleEarly is synced like any command. From then on the machine knows that the consumer acks early.
 //  2. Its session settles at most EarlyMax messages ahead of the disk, so at most that many deliveries can be undone.
-//  3. An entry that contains only SettleEarly fires no alarms, since they could deliver from other queues. The next Tick fires them.
+//  3. An entry that contains only early commands fires no alarms, since they could deliver from other queues. It drops nothing for a length
+//     limit, since deliveries would then come from further back. The next Tick does both.
 //  4. When such a consumer is lost in a crash, the next EarlyMax messages of its queue are marked redelivered.
 
 // EarlyMax is how many messages a consumer may settle ahead of the disk. It is part of the format.
@@ -29,15 +31,35 @@ func (a *SettleEarly) apply(s *Set) {
 	(*Settle)(a).apply(s)
 }
 
+// Expendable reports whether a crash may take a message after its delivery, unless it was confirmed: it is transient, and no queue
+// remembers its number or key.
+func Expendable(m *message.Message) bool { return m.Flags&(message.FlagPersistent|perRecordFlags) == 0 }
+
+// TakesEarly reports whether a queue is meant to get PublishEarly. A length limit would be enforced late.
+func (c *Config) TakesEarly() bool {
+	return c.Type == Classic && c.MaxLength == None && c.MaxLengthBytes == None
+}
+
+// PublishEarly is Publish for an Expendable message without a confirm, which may be applied before it is on the disk. It delivers no older
+// message, so a crash that undoes it leaves nothing to flag. See Config.TakesEarly. From format.V3 on.
+func (b *Batch) PublishEarly(channel uint16, targets []ID, m *message.Message) {
+	b.publish(publishEarly, channel, 0, targets, m)
+}
+
+// isEarly reports whether a command may be applied before it is on the disk.
+func isEarly(op Op, command []byte) bool {
+	return op == OpSettleEarly || op == OpPublish && len(command) > commandHead && command[commandHead]&publishEarly != 0
+}
+
 // errNotEarly stops the scan in onlyEarly.
 var errNotEarly = errors.New("queue: another command")
 
-// onlyEarly reports whether an entry contains at least one SettleEarly and no other command.
+// onlyEarly reports whether an entry contains at least one early command and no other.
 func onlyEarly(e *oplog.Entry) bool {
 	for i := range e.Batches {
 		data := e.Batches[i].Data
-		err := each(data, func(op Op, _ []byte) error {
-			if op != OpSettleEarly {
+		err := each(data, func(op Op, command []byte) error {
+			if !isEarly(op, command) {
 				return errNotEarly
 			}
 			return nil

@@ -21,6 +21,57 @@ func (w *world) given(effects []Effect, flagged map[string]bool) (names []string
 	return names
 }
 
+// crash goes back to a snapshot, and starts without session 1.
+func (w *world) crash(kept []byte) {
+	live := map[uint64]int64{}
+	w.set = restored(w.t, kept, w.account)
+	w.set.Reckon(func(index uint64, bytes int64) { live[index] += bytes })
+	w.live = live
+	w.do(SessionKey{}, &Began{}, &Down{Node: 1, Last: 1, Lost: true})
+}
+
+// TestEarlyPublishesCostNoOtherMessageItsFlag, whether they overflow a length limit, or come when a consumer of another queue is overdue.
+// The limit holds again with the next entry that is synced.
+func TestEarlyPublishesCostNoOtherMessageItsFlag(t *testing.T) {
+	const messages = 4 * EarlyMax
+	w, key := newWorld(t), SessionKey{1, 1}
+	w.do(key, &Raise{Format: format.V3}, declare(1, func(c *Config) { c.MaxLength = messages }),
+		declare(2, func(c *Config) { c.Type, c.SingleActive = Quorum, true }))
+	var synced, early Batch
+	for i := range messages {
+		synced.Publish(1, 0, []ID{1}, new(plain(fmt.Sprint("a", i, ":"))))
+		synced.Publish(1, 0, []ID{2}, new(plain(fmt.Sprint("b", i, ":"))))
+		if i%2 == 0 {
+			early.PublishEarly(1, []ID{1}, new(plain(fmt.Sprint("c", i, ":"))))
+		}
+	}
+	w.apply(batchOf(key, 0, &synced))
+	before, after := map[string]bool{}, map[string]bool{}
+	w.given(w.do(key, &Attach{Queue: 1, Consumer: 1, Prefetch: 1, Window: 1 << 30}, &SettleEarly{Consumer: 1, From: 1, To: 1},
+		&Attach{Queue: 2, Consumer: 8, Prefetch: 1, Window: 1 << 30, TimeoutMs: 5}, &Attach{Queue: 2, Consumer: 9, Window: 1 << 30}), before)
+	kept := snapshot(t, w.set)
+	w.now += 10
+	w.given(w.apply(batchOf(key, 0, &early)), before)
+	w.given(w.do(key, &SettleEarly{Consumer: 1, From: 2, To: 2}), before)
+
+	w.set = restored(t, snapshot(t, w.set), w.account)
+	w.do(SessionKey{}, &Tick{})
+	if c, _ := w.set.Counts(1); c.Ready != messages {
+		t.Errorf("%d messages are ready under a limit of %d", c.Ready, messages)
+	}
+
+	w.crash(kept)
+	names := w.given(w.do(SessionKey{1, 2}, &Attach{Queue: 1, Consumer: 1, Window: 1 << 30}, &Attach{Queue: 2, Consumer: 2, Window: 1 << 30}), after)
+	if len(names) != 2*messages-1 {
+		t.Errorf("%d messages are there", len(names))
+	}
+	for _, name := range names {
+		if _, was := before[name]; was && !after[name] {
+			t.Fatalf("%s comes again without the flag", name)
+		}
+	}
+}
+
 // TestWhatWasDeliveredAheadOfTheDiskIsFlagged: the log loses the entries in which each consumer has settled as much as it may. Meanwhile the
 // consumer of another queue is overdue, and the next in line would get messages.
 func TestWhatWasDeliveredAheadOfTheDiskIsFlagged(t *testing.T) {
@@ -47,19 +98,16 @@ func TestWhatWasDeliveredAheadOfTheDiskIsFlagged(t *testing.T) {
 		}
 		w.given(w.do(key, &Attach{Queue: 2, Consumer: 8, Prefetch: 1, Window: 1 << 30, TimeoutMs: 5}, &Attach{Queue: 2, Consumer: 9, Window: 1 << 30}), before)
 
-		kept, live := snapshot(t, w.set), map[uint64]int64{}
+		kept := snapshot(t, w.set)
 		for n := range uint64(EarlyMax) {
 			for c := range consumers {
 				w.now++
 				w.given(w.do(key, &SettleEarly{Consumer: 1 + c, From: 2 + n, To: 2 + n}), before)
 			}
 		}
-		w.set = restored(t, kept, w.account)
-		w.set.Reckon(func(index uint64, bytes int64) { live[index] += bytes })
-		w.live = live
+		w.crash(kept)
 
 		after := map[string]bool{}
-		w.do(SessionKey{}, &Began{}, &Down{Node: 1, Last: 1, Lost: true})
 		names := w.given(w.do(SessionKey{1, 2}, &Attach{Queue: 1, Consumer: 1, Window: 1 << 30}, &Attach{Queue: 2, Consumer: 2, Window: 1 << 30}), after)
 		if len(names) != 2*messages-int(consumers) {
 			t.Errorf("seed %d: %d messages are there", seed, len(names))

@@ -53,6 +53,7 @@ type Set struct {
 	from       SessionKey
 	seq        uint64
 	beginning  bool // a new leader's first batch is being applied: lost sessions may not be known yet
+	early      bool // it may not be on the disk yet: see early.go
 	liveChange liveBytesDelta
 
 	reader  codec.Codec // scratch, like the fields below
@@ -83,9 +84,9 @@ func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 	if s.meter.on {
 		s.meter.turn(s.now)
 	}
-	if s.beginning = begins(e); s.beginning {
+	if s.beginning, s.early = begins(e), onlyEarly(e); s.beginning {
 		s.renewLeases()
-	} else if !onlyEarly(e) {
+	} else if !s.early {
 		s.elapse(before)
 	}
 	for i := range e.Batches {

@@ -162,6 +162,10 @@ func (s *Set) limit(q *queue) {
 		if excess <= 0 {
 			return
 		}
+		if s.early && c.Type == Classic { // the limit was set while a PublishEarly was on its way
+			s.armAt(q, s.now)
+			return
+		}
 		s.deadLetter(q, q.takeFront(from, uint32(min(excess, int64(r.Count)))), MaxLength)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Route is where a message goes. It is immutable and valid for as long as the Catalog it was found in.
+// Route is where a message goes. It does not change, and is valid for as long as the Catalog it was found in.
 type Route struct {
 	Groups []GroupQueues
 	// Kept means that the route depends only on the bindings and the routing key, so it may be cached.
@@ -32,6 +32,19 @@ type Route struct {
 type GroupQueues struct {
 	Group  uint64
 	Queues []queue.ID
+
+	checked, early bool // cached by Early
+}
+
+// Early reports whether all of the queues can take queue.Batch.PublishEarly. The first answer is kept. Only for the route's publisher.
+func (g *GroupQueues) Early(c *topology.Catalog) bool {
+	if !g.checked {
+		g.checked, g.early = true, !slices.ContainsFunc(g.Queues, func(id queue.ID) bool {
+			q := c.QueueByID(uint64(id))
+			return q == nil || !q.Lasting() || !q.Config.TakesEarly()
+		})
+	}
+	return g.early
 }
 
 // Empty reports whether the message goes nowhere.

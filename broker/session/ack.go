@@ -129,8 +129,9 @@ func (w *writer) closeSettling() {
 	w.forget(c)
 }
 
-// earlyFrom is how often a consumer must have waited for a sync before its acks are applied ahead of the sync. Early acks have a cost:
-// after a crash, some messages are flagged as redelivered that the consumer may never have received.
+// earlyFrom is how often a consumer must have waited for a sync before its acks are applied ahead of the sync. Deferred acks of transient
+// messages count too: the next such message would wait for their sync. Early acks have a cost: after a crash, some messages are
+// flagged as redelivered that the consumer may never have received.
 const earlyFrom = 100
 
 // acknowledged submits a consumer's acks to its queue, and specifies whether they may be deferred or applied early.
@@ -145,7 +146,7 @@ func (w *writer) acknowledged(b *dispatch.Backend, s *settling) {
 		} else {
 			c.ahead = 0
 		}
-	case !allowed.Deferrable && c.mayGoAhead:
+	case (!allowed.Deferrable || c.expendable) && c.mayGoAhead:
 		c.waited++
 	}
 	if !allowed.Deferrable {

@@ -306,6 +306,7 @@ func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 	}
 	slot := newSlot(c.number)
 	r.orderPassable(func(w *writer) { w.promise(slot) })
+	r.door.Hasten() // clients without confirms check this way that their messages have arrived
 	r.redeclare(c, q, m, slot, func(n queue.Counts, ok bool) {
 		r.writer.box.order(func(w *writer) {
 			if ok {

@@ -207,6 +207,7 @@ func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error)
 			data = data[e.Stride:]
 		}
 	}
+	c.expendable = queue.Expendable(&m)
 	return e.Count, nil
 }
 

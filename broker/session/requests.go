@@ -58,7 +58,7 @@ func (w *writer) consume(ch *channel, wish *consumeRequest) {
 	c.tag, c.noAck, c.prefetch, c.timeoutMs = tag, wish.NoAck, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
 	c.queueNoAck = c.noAck && !w.queueMustRetain(wish.queue, w.paces(c) || len(o.slots) > 0)
-	c.mayGoAhead = c.queueType == stats.Classic && wish.queue.Lasting() && !w.env.Replicated && !w.env.old()
+	c.mayGoAhead = c.queueType == stats.Classic && wish.queue.Lasting() && w.env.appliesEarly()
 	o.consumers[tag] = c
 	w.mark(o)
 	w.attach(o, c, wish, time.Now())

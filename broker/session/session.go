@@ -82,6 +82,9 @@ type Env struct {
 	Unread func(net.Conn) int
 }
 
+// appliesEarly reports whether groups can apply commands before they are on the disk.
+func (e *Env) appliesEarly() bool { return !e.Replicated && !e.old() }
+
 // old calls Old, or returns false if it is nil.
 func (e *Env) old() bool { return e.Old != nil && e.Old() }
 

@@ -73,6 +73,7 @@ type consumer struct {
 	gone       bool
 	withdrawn  bool // all messages after seen have been requeued
 
+	expendable bool // its last delivery was queue.Expendable
 	mayGoAhead bool // its acks may be applied before the sync: see queue.SettleEarly
 	waited     int  // how often it has waited for a sync, up to earlyFrom
 	ahead      int  // messages acked since the last ack that waited for a sync

@@ -170,6 +170,51 @@ func TestKillsWhileABacklogIsWorkedOff(t *testing.T) {
 	sum.judge(t, fmt.Sprint(*cycles, " kills"))
 }
 
+// TestKillsAmongTransientMessages without confirms, which are delivered ahead of the disk and may be lost. Nothing comes twice unflagged or
+// out of order, and the confirmed messages between them are kept.
+func TestKillsAmongTransientMessages(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	random := rand.New(rand.NewPCG(uint64(*cycles), 9))
+	v := newVictim("mixed")
+	v.pace = time.Tick(3 * time.Millisecond)
+	for cycle := range *cycles {
+		v.prefetch, v.ackEvery, v.askEvery = 1+cycle%2*99, 1, 400
+		p := run(t, filepath.Dir(dir), "--data-dir", dir)
+		confirming, transient, consumer := p.channel(), p.channel(), p.channel()
+		declared(t, transient, v.name, nil)
+		left, enough := 500+random.IntN(1000), make(chan struct{})
+		v.taken = func() { // most deliveries cause a message, so the queue stays short
+			if left%20 != 0 {
+				v.publishTransient(transient)
+			}
+			if left--; left == 0 {
+				close(enough)
+			}
+		}
+		var all sync.WaitGroup
+		all.Go(func() { v.produce(t, confirming, func() {}) })
+		all.Go(func() { v.consume(t, consumer) })
+		soon(t, "messages are consumed", enough)
+		p.kill()
+		all.Wait()
+	}
+	p := run(t, filepath.Dir(dir), "--data-dir", dir)
+	v.empty(t, p)
+	p.stop()
+	v.judge(t, fmt.Sprint(*cycles, " kills"))
+}
+
+// firstTransient is where the numbers of transient messages begin.
+const firstTransient = 1 << 62
+
+func (v *victim) publishTransient(ch *amqp.Channel) {
+	v.mu.Lock()
+	n := firstTransient + uint64(len(v.fate))
+	v.fate[n] = published
+	v.mu.Unlock()
+	_ = ch.Publish("", v.name, false, false, amqp.Publishing{Body: fmt.Appendf(nil, "%020d", n)}) // the broker may be gone
+}
+
 // TestAnOrderlyStopFlagsOnlyWhatWasDelivered, also of a consumer whose acknowledgements ran ahead of the disk.
 func TestAnOrderlyStopFlagsOnlyWhatWasDelivered(t *testing.T) {
 	const messages, acknowledged = 400, 200
@@ -358,7 +403,7 @@ func (v *victim) empty(t *testing.T, p *process) {
 		there[v.take(t, &d)] = true
 	}
 	for n, f := range v.fate {
-		if (f == confirmed || f == delivered) && !there[n] {
+		if (f == confirmed || f == delivered && n < firstTransient) && !there[n] {
 			v.lost++
 		}
 	}
