@@ -69,6 +69,7 @@ var loads = slices.Concat([]load{
 	{name: "5,000 a second", flags: "-s 1024 -f persistent -c 1000 -r 5000"},
 	{name: "20,000 a second", flags: "-s 1024 -f persistent -c 1000 -r 20000"},
 	{name: "1,000 a second, transient", flags: "-s 16 -a -r 1000"},
+	{name: "1,000 a second, transient in a durable queue", flags: "-s 1024 -p -r 1000", prepare: durableQueue},
 	{name: "50,000 a second, transient", flags: "-s 16 -a -r 50000"},
 	{name: "100,000 a second, transient", flags: "-s 16 -a -r 100000"},
 	{name: "100 queues, 200 connections", flags: "-s 128 -A 10 -x 100 -y 100 -qpt 100" + single},
@@ -139,9 +140,15 @@ func bindings(c link, name string) error {
 	}))
 }
 
+// durableQueue declares the load's queue as durable, whatever its messages are.
+func durableQueue(ch link, name string) error {
+	_, err := ch.QueueDeclare(name+"-1", true, false, false, false, nil)
+	return err
+}
+
 // slowConsumer holds 100 messages of the queue, and takes 10 ms for each.
 func slowConsumer(ch link, name string) error {
-	if _, err := ch.QueueDeclare(name+"-1", true, false, false, false, nil); err != nil {
+	if err := durableQueue(ch, name); err != nil {
 		return err
 	}
 	if err := ch.Qos(100, 0, false); err != nil {
