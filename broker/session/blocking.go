@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/warrenmq/warren/protocol"
 )
 
 // A worker without a prefetch count may take hours to read what was written to it, and the writer is blocked for as long. Its acks must
@@ -58,7 +60,7 @@ func (w *writer) settleFirst() bool {
 		return true
 	}
 	n := 0
-	for ; n < len(o.acks) && !slices.Contains(waiting, o.acks[n].channel) && w.needsNoOutput(&o.acks[n]); n++ {
+	for ; n < len(o.acks) && w.passes(&o.acks[n], waiting) && w.needsNoOutput(&o.acks[n]); n++ {
 		w.acked = true
 		w.acknowledge(&o.acks[n])
 	}
@@ -66,6 +68,12 @@ func (w *writer) settleFirst() bool {
 		w.box.dropAcks(at, n)
 	}
 	return n > 0 && n == len(o.acks)
+}
+
+// passes reports whether an ack may be settled ahead of the orders of these channels. It must cause no delivery to a no-ack consumer whose
+// channel is about to close, which would drop it. Requeues could also change places with those of that channel.
+func (w *writer) passes(a *ack, waiting []uint16) bool {
+	return len(waiting) == 0 || a.method == protocol.BasicAckID && !w.hadNoAckConsumer.Load() && !slices.Contains(waiting, a.channel)
 }
 
 // cancelsSilently reports whether a basic.cancel writes nothing until its queue answers.

@@ -59,6 +59,31 @@ func TestWhichRequestsAnAckPasses(t *testing.T) {
 	}
 }
 
+// TestARequeuePassesNoClose: a no-ack consumer of the closing channel would be given the message, and drop it.
+func TestARequeuePassesNoClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.fill("other", 0)
+		p.fill("q", 1)
+		p.send(1, &protocol.BasicConsume{Queue: "other", NoWait: true}, &protocol.BasicGet{Queue: "q"})
+		want[*protocol.BasicGetOk](p)
+		p.frame() // the header
+		p.send(2, &protocol.ChannelOpen{}, &protocol.BasicConsume{Queue: "q", NoAck: true})
+		want[*protocol.ChannelOpenOk](p)
+		want[*protocol.BasicConsumeOk](p)
+		n.pipe(0).floodTo("other", 1, 1, 1<<16) // its delivery is not read
+		time.Sleep(time.Second)
+		p.send(2, &protocol.ChannelClose{})
+		p.send(1, &protocol.BasicNack{DeliveryTag: 1, Requeue: true})
+		time.Sleep(time.Second)
+		go func() { _, _ = io.Copy(io.Discard, p.conn) }()
+		if time.Sleep(time.Second); n.ready("q") != 1 {
+			t.Error("the message is lost")
+		}
+	})
+}
+
 // TestACancelPassesNoConsume: without a consumer, an auto-delete queue would end with its messages.
 func TestACancelPassesNoConsume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
