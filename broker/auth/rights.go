@@ -30,8 +30,9 @@ type rights struct {
 	since     time.Time
 	silent    atomic.Bool // the back end has not answered the last recheck, so nothing waits for it
 
-	mu     sync.Mutex
-	grants map[Question]*grant
+	mu       sync.Mutex
+	grants   map[Question]*grant
+	outdated time.Time // grants that were asked for before this are overdue
 }
 
 // grant is a cached positive answer.
@@ -119,7 +120,7 @@ func (r *rights) refresh(may *Account, q Question) (granted, overdue bool, reche
 	if l == nil {
 		return false, false, nil
 	}
-	overdue = r.authority.isOverdue(l, now)
+	overdue = r.authority.isOverdue(l, now) || l.asked.Before(r.outdated)
 	if l.rechecked == nil && (overdue || r.turn(l.asked) != r.turn(now)) {
 		done := make(chan struct{})
 		if r.authority.inBackground(func(ctx context.Context) { _ = r.recheck(ctx, may, q); close(done) }) {
@@ -205,9 +206,7 @@ func (r *rights) renew(secret Secret) (changed bool, err error) {
 func (r *rights) outdate() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, g := range r.grants {
-		g.asked = time.Time{}
-	}
+	r.outdated = time.Now()
 	r.changes.Add(1)
 }
 

@@ -23,7 +23,7 @@ func (w *writer) reviewLater() {
 	}
 }
 
-// reviewNow checks the consumers' permissions ahead of time. A back end is asked in the background, unless a review is in flight.
+// reviewNow checks the consumers' permissions ahead of time. A back end is asked in the background, after any review that is in flight.
 func (w *writer) reviewNow() {
 	if w.principal.ReviewEvery() == 0 {
 		catalog := w.env.Editor.Catalog()
@@ -32,6 +32,8 @@ func (w *writer) reviewNow() {
 		})
 	} else if w.reviewing != nil && w.reviewing.Stop() {
 		w.review()
+	} else {
+		w.reviewAgain = true
 	}
 }
 
@@ -46,6 +48,7 @@ func (w *writer) review() {
 	if w.torn || w.refused {
 		return
 	}
+	w.reviewAgain = false
 	uses, known := []auth.Question{{VHost: w.vhost}}, map[string]bool{}
 	for _, c := range w.consumers {
 		if c.reads() && !known[c.name] {
@@ -71,6 +74,10 @@ func (w *writer) lose(lost []auth.Question) {
 		return
 	case len(lost) > 0:
 		w.cancelForbidden(func(queue string) bool { return !slices.Contains(lost, w.reading(queue)) })
+	}
+	if w.reviewAgain {
+		w.review()
+		return
 	}
 	w.reviewLater()
 }

@@ -49,6 +49,7 @@ type writer struct {
 	rates        rates
 	blockedUntil time.Time   // until when the client is blocked by a limit
 	reviewing    *time.Timer // fires for the next permission review; nil: never
+	reviewAgain  bool        // the review in flight began before a new secret
 
 	heartbeat   time.Duration // 0: none, or not yet
 	wrote       time.Time

@@ -278,12 +278,22 @@ func TestANewSecretRechecksPermissions(t *testing.T) {
 	if _, err := ch.Consume("bob.q", "c", false, false, false, false, nil); err != nil || publish() != nil {
 		t.Fatal("bob cannot work:", err)
 	}
+	late, asked := make(chan struct{}), j.count("permission=read")
+	release := sync.OnceFunc(func() { close(late) })
+	defer release()
+	j.says(func(_ string, r *http.Request) string {
+		if r.Form.Get("permission") == "read" {
+			<-late
+		}
+		return "allow"
+	})
+	must(t, conn.UpdateSecret("any", ""))
+	eventually(t, "an answer from before the revocation is on its way", func() bool { return j.count("permission=read") > asked })
 	j.says(func(path string, _ *http.Request) string {
 		return map[string]string{"/auth/vhost": "allow", "/auth/resource": "deny"}[path]
 	})
-	if err := conn.UpdateSecret("any", ""); err != nil {
-		t.Fatal(err)
-	}
+	must(t, conn.UpdateSecret("any", ""))
+	release()
 	soon(t, "the consumer is cancelled", cancelled)
 	eventually(t, "the publisher is refused", func() bool { return publish() != nil })
 	j.says(func(string, *http.Request) string { return "<html>" })
