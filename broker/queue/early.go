@@ -75,7 +75,7 @@ func onlyEarly(e *oplog.Entry) bool {
 func (s *Set) flagEarly(lost []*consumer) {
 	counts := map[ID]uint32{}
 	for _, c := range lost {
-		if c.early && !c.gone {
+		if c.early && !c.gone && c.prefetch > 0 { // without a prefetch count, acks release no delivery
 			counts[c.queue.id] += EarlyMax
 		}
 	}

@@ -162,7 +162,7 @@ func (m *model) doubt(lost []*modelConsumer) {
 	for _, id := range m.ids() {
 		q, n := m.queues[id], 0
 		for _, c := range lost {
-			if c.q == q && c.early && c.attached {
+			if c.q == q && c.early && c.attached && c.prefetch > 0 {
 				n += EarlyMax
 			}
 		}

@@ -178,7 +178,7 @@ func TestKillsAmongTransientMessages(t *testing.T) {
 	v := newVictim("mixed")
 	v.pace = time.Tick(3 * time.Millisecond)
 	for cycle := range *cycles {
-		v.prefetch, v.ackEvery, v.askEvery = 1+cycle%2*99, 1, 400
+		v.prefetch, v.ackEvery, v.askEvery = []int{1, 100, 0}[cycle%3], 1, 400
 		p := run(t, filepath.Dir(dir), "--data-dir", dir)
 		confirming, transient, consumer := p.channel(), p.channel(), p.channel()
 		declared(t, transient, v.name, nil)
