@@ -21,8 +21,9 @@ type resealing struct {
 	progress cluster.Resealing
 }
 
-// resealPause is the interval between checks for messages to re-encrypt. Messages in flight when the key changed have arrived by then.
-const resealPause = 10 * time.Second
+// resealPause is the interval between checks for messages to re-encrypt, and how long a pass waits after the check that found a new key:
+// messages in flight when the key changed have been applied by then.
+const resealPause = 5 * time.Second
 
 // resealedFile is the file in the data directory that records the completed passes.
 const resealedFile = "sealed-anew.json"
@@ -31,7 +32,7 @@ func (b *Broker) reseal() {
 	r := &b.resealing
 	r.load(b.resealedPath())
 	for b.await(time.After(resealPause)) {
-		if renewer := b.keys.Renewer(); renewer != nil && !r.has(renewer.Newest) && b.resealAll(renewer) {
+		if renewer := b.keys.Renewer(); renewer != nil && !r.has(renewer.Newest) && b.await(time.After(resealPause)) && b.resealAll(renewer) {
 			r.finish(renewer.Newest, b.resealedPath())
 		}
 	}
