@@ -25,7 +25,6 @@ func (n *node) workerBehind() *piped {
 	want[*protocol.BasicDeliver](p)
 	synctest.Wait()
 	n.pipe(0).floodTo("q", 1, 3, 1<<16) // the first delivery is not read
-	time.Sleep(time.Second)
 	return p
 }
 
@@ -49,6 +48,7 @@ func TestWhichRequestsAnAckPasses(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newSilentNode(t)
 			p := n.workerBehind()
+			time.Sleep(time.Second)
 			p.send(c.channel, c.requests...)
 			p.send(1, &protocol.BasicAck{DeliveryTag: 1})
 			time.Sleep(time.Second)
@@ -89,6 +89,7 @@ func TestACancelPassesNoConsume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newSilentNode(t)
 		p := n.workerBehind()
+		time.Sleep(time.Second)
 		p.send(2, &protocol.BasicConsume{Queue: "q", NoWait: true})
 		p.send(1, &protocol.BasicCancel{ConsumerTag: "mine", NoWait: true}, &protocol.BasicAck{DeliveryTag: 1})
 		time.Sleep(time.Second)
@@ -104,6 +105,7 @@ func TestAWorkerThatIsBehindCancels(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newSilentNode(t)
 			p := n.workerBehind()
+			time.Sleep(time.Second)
 			p.send(1, &protocol.BasicCancel{ConsumerTag: tag, NoWait: true}, &protocol.BasicAck{DeliveryTag: 1})
 			p.send(2, &protocol.QueueDeclare{Queue: "results", Durable: true, NoWait: true})
 			p.floodTo("results", 2, 1, 0)
