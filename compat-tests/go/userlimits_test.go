@@ -231,3 +231,27 @@ func TestBindingAsksForPermissionFirst(t *testing.T) {
 	err = channelOf(t, conn).QueueBind(q, "k", "", false, nil)
 	wantRefusal(t, err, amqp.AccessRefused, "operation not permitted on the default exchange")
 }
+
+// TestUpdateSecretChecksPermissionsAgain, also those of a user with a password.
+func TestUpdateSecretChecksPermissionsAgain(t *testing.T) {
+	t.Parallel()
+	connect(t).since4()
+	m := manage(t)
+	vhost, inPath := m.vhost()
+	user, password := m.account(inPath, "")
+	conn, err := connectTo(t, vhost, user, password)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := channelOf(t, conn)
+	_, err = c.QueueDeclare("q", true, false, false, false, nil)
+	c.must(err, "queue.declare")
+	_, err = c.Consume("q", "", false, false, false, false, nil)
+	c.must(err, "basic.consume")
+	cancelled := c.NotifyCancel(make(chan string, 1))
+	m.must(changed, put, "/permissions/"+inPath+"/"+user, object{"configure": ".*", "write": ".*", "read": "^$"})
+	c.must(conn.UpdateSecret(password, ""), "connection.update-secret")
+	c.eventually("the consumer is cancelled", func() bool { return len(cancelled) == 1 })
+	m.must(changed, remove, "/permissions/"+inPath+"/"+user, nil)
+	wantRefusal(t, conn.UpdateSecret(password, ""), amqp.NotAllowed, "access to vhost '"+vhost+"' refused for user '"+user+"'")
+}
