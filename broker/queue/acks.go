@@ -181,8 +181,9 @@ func (d *Down) apply(s *Set) {
 		cause = CauseLost
 	}
 	var all []*consumer
+	var polled []ID
 	for _, ses := range s.sessionsOf(d) {
-		all = append(all, ses.sorted()...)
+		all, polled = append(all, ses.sorted()...), append(polled, ses.polled...)
 		delete(s.sessions, ses.key)
 	}
 	s.recent = nil
@@ -190,7 +191,7 @@ func (d *Down) apply(s *Set) {
 		s.suspendAutoDelete(all)
 	}
 	if d.Lost && !d.ends(s.from) { // a node that reports itself down, at shutdown, has all its entries before this one
-		s.flagEarly(all)
+		s.flagEarly(all, polled)
 	}
 	s.end(all, cause, nil)
 	s.answer(d.Request, Done, 0)

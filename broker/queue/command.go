@@ -192,6 +192,9 @@ type Get struct {
 	NoAck    bool
 
 	Automatic bool // see Attach
+	// Early says that the session's gets from this queue may be applied before they are on the disk: see early.go. It is for classic
+	// queues, and excludes NoAck and Automatic. From format.V3 on.
+	Early bool
 }
 
 // Down reports that the sessions First..Last of a node are gone.

@@ -187,6 +187,9 @@ func (g *Get) apply(s *Set) {
 		s.answer(g.Request, InUse, 0)
 		return
 	}
+	if g.Early {
+		s.notePolling(q)
+	}
 	q.use(s.now)
 	s.expire(q)
 	r, from := q.front()

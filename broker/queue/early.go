@@ -2,9 +2,11 @@ package queue
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue/runs"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -17,8 +19,10 @@ import (
 //  3. An entry that contains only early commands fires no alarms, since they could deliver from other queues. It drops nothing for a length
 //     limit, since deliveries would then come from further back. The next Tick does both.
 //  4. When such a consumer is lost in a crash, the next EarlyMax messages of its queue are marked redelivered.
+//
+// A session that polls a queue with basic.get follows the same steps with Get.Early.
 
-// EarlyMax is how many messages a consumer may settle ahead of the disk. It is part of the format.
+// EarlyMax is how many messages a consumer may settle ahead of the disk, or a session get from one queue. It is part of the format.
 const EarlyMax = 256
 
 // SettleEarly is a Settle that may be applied before it is on the disk. It is for classic queues. From format.V3 on.
@@ -29,6 +33,15 @@ func (a *SettleEarly) apply(s *Set) {
 		c.early = true
 	}
 	(*Settle)(a).apply(s)
+}
+
+// notePolling records that the current session gets messages from a queue ahead of the disk.
+func (s *Set) notePolling(q *queue) {
+	s.atLeast(format.V3)
+	ses := s.session(s.from)
+	if at, known := slices.BinarySearch(ses.polled, q.id); !known && q.config.Type == Classic {
+		ses.polled = slices.DeleteFunc(slices.Insert(ses.polled, at, q.id), func(id ID) bool { return s.live(id) == nil })
+	}
 }
 
 // Expendable reports whether a crash may take a message after its delivery, unless it was confirmed: it is transient, and no queue
@@ -48,7 +61,14 @@ func (b *Batch) PublishEarly(channel uint16, targets []ID, m *message.Message) {
 
 // isEarly reports whether a command may be applied before it is on the disk.
 func isEarly(op Op, command []byte) bool {
-	return op == OpSettleEarly || op == OpPublish && len(command) > commandHead && command[commandHead]&publishEarly != 0
+	switch op {
+	case OpPublish:
+		return len(command) > commandHead && command[commandHead]&publishEarly != 0
+	case OpGet:
+		return command[len(command)-1] == ackEarly
+	default:
+		return op == OpSettleEarly
+	}
 }
 
 // errNotEarly stops the scan in onlyEarly.
@@ -71,9 +91,15 @@ func onlyEarly(e *oplog.Entry) bool {
 	return len(e.Batches) > 0
 }
 
-// flagEarly marks as redelivered the messages that lost consumers may have received without the log recording it.
-func (s *Set) flagEarly(lost []*consumer) {
+// flagEarly marks as redelivered the messages that lost consumers may have received without the log recording it. polled names a queue
+// once for each lost session that has polled it.
+func (s *Set) flagEarly(lost []*consumer, polled []ID) {
 	counts := map[ID]uint32{}
+	for _, id := range polled {
+		if s.live(id) != nil {
+			counts[id] += EarlyMax
+		}
+	}
 	for _, c := range lost {
 		if c.early && !c.gone && c.prefetch > 0 { // without a prefetch count, acks release no delivery
 			counts[c.queue.id] += EarlyMax

@@ -12,7 +12,7 @@ import (
 // given notes whether the messages of deliveries have the flag, and gives their names.
 func (w *world) given(effects []Effect, flagged map[string]bool) (names []string) {
 	for _, e := range effects {
-		if e.Kind == Deliver {
+		if e.Kind == Deliver || e.Kind == Got {
 			for _, name := range w.names(e.Index, e.Offset, e.Stride, e.Count) {
 				flagged[name], names = e.Redelivered, append(names, name)
 			}
@@ -116,6 +116,34 @@ func TestWhatWasDeliveredAheadOfTheDiskIsFlagged(t *testing.T) {
 			if _, was := before[name]; was != after[name] {
 				t.Fatalf("seed %d: %s was delivered: %v; it is flagged: %v", seed, name, was, after[name])
 			}
+		}
+	}
+}
+
+// TestWhatWasFetchedAheadOfTheDiskIsFlagged, though the session held nothing when the log ended, and its channel was closed.
+func TestWhatWasFetchedAheadOfTheDiskIsFlagged(t *testing.T) {
+	const messages = 2 * EarlyMax
+	w, key := newWorld(t), SessionKey{1, 1}
+	w.do(key, declare(1, func(*Config) {}), declare(2, func(*Config) {}), declare(3, func(*Config) {}))
+	w.do(key, &Get{Queue: 3, Early: true}, &Get{Queue: 1, Early: true}, &Get{Queue: 2}, &Leave{}, &Delete{Queue: 3})
+	var b Batch
+	for i := range messages {
+		b.Publish(1, 0, []ID{1}, new(plain(fmt.Sprint("a", i, ":"))))
+		b.Publish(1, 0, []ID{2}, new(plain(fmt.Sprint("b", i, ":"))))
+	}
+	w.apply(batchOf(key, 0, &b))
+	kept, before, after := snapshot(t, w.set), map[string]bool{}, map[string]bool{}
+	for n := range uint32(EarlyMax) {
+		w.given(w.do(key, &Get{Queue: 1, Consumer: n, Early: true}), before)
+	}
+	w.crash(kept)
+	names := w.given(w.do(SessionKey{1, 2}, &Attach{Queue: 1, Consumer: 1, Window: 1 << 30}, &Attach{Queue: 2, Consumer: 2, Window: 1 << 30}), after)
+	if len(names) != 2*messages || len(before) != EarlyMax {
+		t.Errorf("%d messages are there, and %d were fetched", len(names), len(before))
+	}
+	for _, name := range names {
+		if _, was := before[name]; was != after[name] {
+			t.Fatalf("%s was fetched: %v; it is flagged: %v", name, was, after[name])
 		}
 	}
 }

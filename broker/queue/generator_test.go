@@ -101,6 +101,9 @@ func (g *generator) batch() batchSteps {
 	for range 1 + g.rng.IntN(4) {
 		b.steps = append(b.steps, g.step(p))
 	}
+	if _, begins := b.steps[0].(*Began); begins { // a leader publishes nothing before the overdue alarms have fired
+		b.steps = slices.DeleteFunc(b.steps, func(step any) bool { _, is := step.(*burst); return is })
+	}
 	p.last = b
 	if g.chance(2) {
 		b.steps = append(b.steps, g.down(i))
@@ -304,8 +307,18 @@ func (g *generator) burst(p *player) *burst {
 	if g.chance(60) {
 		b.number = p.confirms[b.channel] + 1
 		p.confirms[b.channel] += uint64(n)
+	} else if b.early = g.model.format >= format.V3 && g.classic(b.targets...) && g.chance(70); b.early {
+		for i := range b.messages {
+			m := &b.messages[i]
+			m.Head = message.Head{Flags: m.Flags & message.FlagExpiration, Expiration: m.Expiration, Priority: m.Priority}
+		}
 	}
 	return b
+}
+
+// classic reports whether all these queues exist, and are classic ones.
+func (g *generator) classic(ids ...ID) bool {
+	return !slices.ContainsFunc(ids, func(id ID) bool { q := g.model.live(id); return q == nil || q.c.Type != Classic })
 }
 
 func (g *generator) message() message.Message {
@@ -408,6 +421,7 @@ func (g *generator) get(p *player) *Get {
 	}
 	get := &Get{Queue: id, Consumer: holder, Request: g.request(), Channel: 2, NoAck: g.chance(30)}
 	get.Automatic = g.model.format >= format.V3 && !get.NoAck && g.chance(15)
+	get.Early = g.model.format >= format.V3 && !get.NoAck && !get.Automatic && g.classic(id) && g.chance(50)
 	return get
 }
 

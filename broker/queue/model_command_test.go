@@ -18,6 +18,22 @@ type burst struct {
 	messages []message.Message
 
 	elsewhere bool // another group counts them
+	early     bool
+}
+
+// waitsForDisk reports whether a batch has a step that may not be applied early.
+func (b batchSteps) waitsForDisk() bool {
+	return slices.ContainsFunc(b.steps, func(step any) bool {
+		switch step := step.(type) {
+		case *SettleEarly:
+			return false
+		case *Get:
+			return !step.Early
+		case *burst:
+			return !step.early
+		}
+		return true
+	})
 }
 
 // elapse lets time pass.
@@ -45,6 +61,7 @@ func (m *model) elapse() {
 // play applies an entry.
 func (m *model) play(e *oplog.Entry, batches []batchSteps) sights {
 	m.entry, m.now, m.seen = e.Index, e.Time, sights{}
+	m.unsynced = !slices.ContainsFunc(batches, batchSteps.waitsForDisk)
 	_, begins := batches[0].steps[0].(*Began)
 	if begins { // first it says who is gone
 		m.renewLeases(e.Time)
@@ -53,8 +70,7 @@ func (m *model) play(e *oplog.Entry, batches []batchSteps) sights {
 		m.beginning = false
 		batches = batches[1:]
 	}
-	other := func(step any) bool { _, early := step.(*SettleEarly); return !early }
-	if begins || slices.ContainsFunc(batches, func(b batchSteps) bool { return slices.ContainsFunc(b.steps, other) }) {
+	if !m.unsynced {
 		m.elapse()
 	}
 	for _, b := range batches {

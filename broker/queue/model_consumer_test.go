@@ -125,6 +125,9 @@ func (m *model) get(c *Get) {
 		m.answer(c.Request, InUse, 0)
 		return
 	}
+	if c.Early {
+		m.session().polled = append(m.session().polled, q.id)
+	}
 	q.lastUse = max(q.lastUse, m.now)
 	m.expire(q)
 	head := q.head()
@@ -158,11 +161,16 @@ func (m *model) acknowledge(c *Settle) {
 }
 
 // doubt flags what lost consumers may have got after the last entry that is left.
-func (m *model) doubt(lost []*modelConsumer) {
+func (m *model) doubt(lost []*modelConsumer, gone []SessionKey) {
 	for _, id := range m.ids() {
 		q, n := m.queues[id], 0
 		for _, c := range lost {
 			if c.q == q && c.early && c.attached && c.prefetch > 0 {
+				n += EarlyMax
+			}
+		}
+		for _, key := range gone {
+			if q.c.Type == Classic && slices.Contains(m.sessions[key].polled, id) {
 				n += EarlyMax
 			}
 		}
@@ -316,7 +324,7 @@ func (m *model) down(d *Down) {
 		}
 	}
 	if itself := m.from.Node == d.Node && m.from.Session >= d.First && m.from.Session <= d.Last; d.Lost && !itself {
-		m.doubt(all)
+		m.doubt(all, gone)
 	}
 	m.end(all, func(c *modelConsumer) {
 		m.empty(c, 0, Everything, func(q *modelQueue, msg *modelMessage) { m.comeBack(q, c, msg, cause) })

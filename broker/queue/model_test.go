@@ -28,6 +28,7 @@ type model struct {
 	bill     modelBill
 
 	beginning bool // in the first batch of a new leader
+	unsynced  bool // the entry may not be on the disk
 }
 
 // sights is what happened in an entry, told apart by who sees it.
@@ -44,6 +45,7 @@ type modelSession struct {
 	refused   map[modelRefusal]bool // until it has heard of it
 	unsent    map[uint64]bool       // numbers of its producer that it has refused itself
 	account   *Account              // that pays for it
+	polled    []ID
 }
 
 // modelRefusal is a message that was refused.
@@ -405,6 +407,9 @@ func (m *model) limit(q *modelQueue) {
 			m.die(q, q.head(), ExpiredTTL)
 			continue
 		}
+		if m.unsynced && q.c.Type == Classic {
+			return
+		}
 		m.die(q, q.head(), MaxLength)
 		m.expire(q)
 	}
@@ -444,6 +449,9 @@ func (m *model) due() (at int64, ok bool) {
 	for _, q := range m.queues {
 		if q.deleted {
 			continue
+		}
+		if q.c.Type == Classic && !q.refuses() && q.head() != nil && q.over(0, 0) {
+			sooner(m.now)
 		}
 		heads := map[int]bool{}
 		for i, msg := range q.ready {

@@ -15,6 +15,7 @@ type session struct {
 	asksAgain bool      // it may resubmit batches; see refusals.go
 	refusals  []refusal // those it may not have received yet
 	unsent    Numbers   // its producer's sequence numbers that it has rejected itself
+	polled    []ID      // the queues that it has sent a Get.Early for, in order
 	payer     *payer    // nil: its usage is not counted
 }
 

@@ -68,7 +68,7 @@ func (ses *session) code(w *codec.Codec, at format.Version) {
 	if at < format.V3 {
 		return
 	}
-	codec.Bool(w, &ses.asksAgain)
+	ses.codeFlags(w)
 	codec.List(w, &ses.refusals, func(r *refusal) {
 		codec.Int64(w, &r.seq)
 		codec.Int16(w, &r.channel)
@@ -77,6 +77,28 @@ func (ses *session) code(w *codec.Codec, at format.Version) {
 	})
 	ses.unsent.code(w)
 	codec.Optional(w, &ses.payer, func(p *payer) { p.account.code(w) })
+}
+
+// The flags of a session.
+const (
+	sessionAsksAgain = 1 << iota
+	sessionPolls     // the list of queues follows
+)
+
+func (ses *session) codeFlags(w *codec.Codec) {
+	var flags uint8
+	if ses.asksAgain {
+		flags |= sessionAsksAgain
+	}
+	if len(ses.polled) > 0 {
+		flags |= sessionPolls
+	}
+	if codec.Int8(w, &flags); w.Reading {
+		ses.asksAgain = flags&sessionAsksAgain != 0
+	}
+	if flags&sessionPolls != 0 {
+		codec.List(w, &ses.polled, func(id *ID) { codec.Int64(w, id) })
+	}
 }
 
 func (s *Set) codeParked(w *codec.Codec) {

@@ -27,6 +27,10 @@ func (b batchSteps) encode() oplog.Batch {
 		batch.CountElsewhere(p.elsewhere)
 		number := p.number
 		for i := range p.messages {
+			if p.early {
+				batch.PublishEarly(p.channel, p.targets, &p.messages[i])
+				continue
+			}
 			batch.Publish(p.channel, number, p.targets, &p.messages[i])
 			if number != 0 {
 				number++

@@ -188,7 +188,7 @@ func (c *Attach) code(w *codec.Codec) {
 // Further values of the byte that encodes Attach.NoAck.
 const (
 	ackAutomatic = 2 // Attach.Automatic
-	ackEarly     = 3 // in snapshots: a consumer that has sent a SettleEarly
+	ackEarly     = 3 // Get.Early; in snapshots, a consumer that has sent a SettleEarly
 )
 
 func codeAckMode(w *codec.Codec, noAck, automatic, early *bool) {
@@ -224,7 +224,7 @@ func (c *Get) code(w *codec.Codec) {
 	codec.Int64(w, &c.Queue)
 	codec.Int32(w, &c.Consumer, &c.Request)
 	codec.Int16(w, &c.Channel)
-	codeAckMode(w, &c.NoAck, &c.Automatic, new(bool))
+	codeAckMode(w, &c.NoAck, &c.Automatic, &c.Early) // isEarly expects it last
 }
 
 // How sessions ended, in a Down. The first release reads any non-zero value as lost.
