@@ -54,8 +54,10 @@ func (b *Backend) sendEarly(channel uint16, queues []queue.ID, m *message.Messag
 	b.early += b.batch.Len() - before
 }
 
-// ReceiveMessage asks the group for the next message of a queue.
-func (b *Backend) ReceiveMessage(next *queue.Get) { b.batch.Add(next) }
+// ReceiveMessage asks the group for the next message of a queue. With ahead, the answer need not wait for the disk: see queue.Get.Early.
+func (b *Backend) ReceiveMessage(next *queue.Get, ahead bool) {
+	b.DoLeniently(next, Lenience{Early: ahead})
+}
 
 // Do sends the group any other command.
 func (b *Backend) Do(c queue.Command) { b.batch.Add(c) }

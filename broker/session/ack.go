@@ -131,11 +131,12 @@ func (w *writer) closeSettling() {
 
 // earlyFrom is how often a consumer must have waited for a sync before its acks are applied ahead of the sync. Deferred acks of transient
 // messages count too: the next such message would wait for their sync. Early acks have a cost: after a crash, some messages are
-// flagged as redelivered that the consumer may never have received.
+// flagged as redelivered that the consumer may never have received. The same holds for a connection's gets from one queue.
 const earlyFrom = 100
 
 // acknowledged submits a consumer's acks to its queue, and specifies whether they may be deferred or applied early.
 func (w *writer) acknowledged(b *dispatch.Backend, s *settling) {
+	w.lazyAcks = true
 	c, n := s.consumer, int(s.to-s.from+1)
 	settle := queue.Settle{Consumer: c.id, From: s.from, To: s.to}
 	allowed := dispatch.Lenience{Deferrable: c.mayDefer(n)}

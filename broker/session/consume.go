@@ -135,21 +135,6 @@ func (r *reader) basicCancel(c *channel, m *protocol.BasicCancel) {
 	}
 }
 
-func (r *reader) basicGet(c *channel, m *protocol.BasicGet) {
-	if r.repliesTo(m.Queue) {
-		r.fail(c, protocol.Errorf(protocol.CodeNotImplemented, "basic.get not supported by volatile queue '%s' in vhost '%s'", m.Queue, r.vhost), m.ID())
-		return
-	}
-	q := r.readable(c, m.Queue, m.ID())
-	if q == nil {
-		return
-	}
-	r.takeGet(c, q)
-	r.park(c)
-	r.orderAfterPublishes(func(w *writer) { w.get(c, q, m.NoAck) })
-	r.confineOrder(c)
-}
-
 func (r *reader) queuePurge(c *channel, m *protocol.QueuePurge) {
 	if r.repliesTo(m.Queue) { // a direct reply-to queue holds no messages
 		if !m.NoWait {

@@ -45,6 +45,7 @@ type order struct {
 	unrouted unroutedSpan
 
 	bytes    int           // that do carries for the client
+	lazy     bool          // do calls writer.hasten itself, if it needs to
 	passable bool          // acks that were posted later may be settled first
 	early    func(*writer) // or they may after this, which writes nothing
 	channel  uint16        // or those of all other channels may; 0: none

@@ -47,6 +47,7 @@ type node struct {
 
 	deferred  atomic.Bool            // the last batch was deferrable
 	early     atomic.Bool            // it was early
+	synced    atomic.Int64           // batches that were not
 	waiting   atomic.Int64           // bytes that were proposed while the group was held
 	published atomic.Int64           // messages in these
 	onHandle  atomic.Pointer[func()] // called when a session asks for its way to the group
@@ -179,7 +180,9 @@ func (n *node) Handle(uint64) (dispatch.Handle, error) {
 // Propose implements dispatch.Handle, for Unshared.
 func (n *node) Propose(b oplog.Batch) error {
 	n.deferred.Store(b.Deferrable)
-	n.early.Store(b.Early)
+	if n.early.Store(b.Early); !b.Early {
+		n.synced.Add(1)
+	}
 	if n.refuses.Load() {
 		to := queue.SessionKey{Node: b.From.Node, Session: b.From.Session}
 		rest, turned, err := queue.RejectNew(b.Data, true, true, func(e queue.Effect) {

@@ -58,7 +58,6 @@ func (w *writer) consume(ch *channel, wish *consumeRequest) {
 	c.tag, c.noAck, c.prefetch, c.timeoutMs = tag, wish.NoAck, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
 	c.queueNoAck = c.noAck && !w.queueMustRetain(wish.queue, w.paces(c) || len(o.slots) > 0)
-	c.mayGoAhead = c.queueType == stats.Classic && wish.queue.Lasting() && w.env.appliesEarly()
 	o.consumers[tag] = c
 	w.mark(o)
 	w.attach(o, c, wish, time.Now())
@@ -105,6 +104,7 @@ func prefetch(own, all uint16) uint32 { return uint32(cmp.Or(min(own, all), own,
 func (w *writer) newConsumer(o *writerChannel, q *topology.Queue) *consumer {
 	c := &consumer{id: w.number(), onChannel: o, queue: q.ID, queueType: stats.QueueTypeOf(q.Type), name: q.Name, group: q.Group, letters: q.Config.DeadLetter}
 	c.keyed = q.Config.Dedup
+	c.mayGoAhead = c.queueType == stats.Classic && q.Lasting() && w.env.appliesEarly()
 	w.consumers[c.id] = c
 	if w.byType == nil {
 		w.byType = &[stats.QueueTypes]stats.Counts{}
@@ -196,85 +196,6 @@ func (w *writer) detachWithRetry(c *consumer, then func()) {
 	})
 	if !asked {
 		then()
-	}
-}
-
-// get handles basic.get.
-func (w *writer) get(ch *channel, q *topology.Queue, noAck bool) {
-	o := w.open(ch)
-	if o == nil {
-		return
-	}
-	c := w.newConsumer(o, q)
-	c.getter, c.noAck, c.queueNoAck = true, noAck, noAck && !w.queueMustRetain(q, len(o.slots) > 0)
-	w.next(o, c, time.Now())
-}
-
-// A client that rejects a message and immediately polls the dead-letter queue finds it there, as with RabbitMQ: a get on an empty queue is
-// retried for as long as a letter may be in flight.
-const (
-	letterTime  = 30 * time.Millisecond
-	letterPause = time.Millisecond
-)
-
-// next requests the next message for a basic.get that arrived at since.
-func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
-	if o.closed || w.broken { // closed in the meantime, or the message could not be sent
-		w.resume(o.channel)
-		delete(w.consumers, c.id)
-		return
-	}
-	again := func(w *writer) { w.next(o, c, since) }
-	request := w.request(func(e group.Event) {
-		if e.Kind != queue.Got && e.Outcome == queue.Empty && !o.closed && time.Since(w.rejected) < letterTime {
-			time.AfterFunc(letterPause, func() { w.box.order(again) })
-			return
-		}
-		if w.retryUnknownQueue(o, c.queue, &e, since, again) {
-			return
-		}
-		switch {
-		case o.closed:
-			w.resume(o.channel)
-		case e.Kind == queue.Got && len(o.slots) > 0:
-			w.answerGetLater(o, c, e)
-		default:
-			w.answerGet(o, c, &e)
-		}
-	})
-	if b := w.backend(c.group); b != nil {
-		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: c.queueNoAck, Automatic: c.noAck && !c.queueNoAck})
-	}
-}
-
-// answerGetLater replies after the channel's earlier replies. The message gets its delivery tag only then: deliveries overtake it
-// meanwhile, and a multiple ack for one of them must not cover it.
-func (w *writer) answerGetLater(o *writerChannel, c *consumer, e group.Event) {
-	w.promiseAnswer(o, &slot{channel: o.number, fulfilled: true, then: func(w *writer) {
-		if !o.left || e.NoAck { // otherwise it was requeued, and the channel is not waiting
-			w.answerGet(o, c, &e)
-		}
-	}})
-}
-
-// answerGet replies to basic.get with the queue's answer.
-func (w *writer) answerGet(o *writerChannel, c *consumer, e *group.Event) {
-	defer w.resume(o.channel)
-	switch {
-	case e.Kind == queue.Got:
-		w.got(o, c, e)
-	case e.Outcome == queue.Empty:
-		w.countOf(c, stats.GetEmpty, 1)
-		w.replyOn(o, &protocol.BasicGetEmpty{})
-	case e.Outcome == queue.SingleActive:
-		w.refuseMethod(o, protocol.ResourceLocked("cannot obtain access to locked queue '%s' in vhost '%s'. basic.get operations are not supported by <<\"quorum\">> queues with single active consumer", c.name, w.vhost), protocol.BasicGetID)
-	case e.Outcome == queue.Unavailable:
-		w.refuseMethod(o, w.unavailable(c.name), protocol.BasicGetID)
-	default:
-		w.refuseMethod(o, w.missing(c.name), protocol.BasicGetID)
-	}
-	if c.unacked == 0 {
-		delete(w.consumers, c.id)
 	}
 }
 

@@ -36,6 +36,8 @@ type writer struct {
 	pruneAt       int  // size of exclusive at which deleted queues are next dropped from it
 	ownsMore      bool // it may own exclusive queues not listed above: see exclusive.go
 	settling      settling
+	polls         polls
+	lazyAcks      bool               // acks have been submitted since the last hasten
 	acked         bool               // acks have been handled since the last flush
 	answersAcks   bool               // and so has a request that came behind them
 	rejected      time.Time          // last rejection on a queue with a dead-letter exchange
@@ -171,11 +173,19 @@ func (w *writer) idle(timer *time.Timer) {
 	}
 }
 
+// hasten has the acks so far synced at once, because the client's next request may depend on them.
+func (w *writer) hasten() {
+	w.door.Hasten()
+	w.lazyAcks = false
+}
+
 func (w *writer) carryOut(o *order) {
 	switch {
 	case o.do != nil:
 		w.closeSettling()
-		w.door.Hasten() // the client's next request may depend on its acks
+		if !o.lazy {
+			w.hasten()
+		}
 		w.answersAcks = w.acked
 		o.do(w)
 	case o.unrouted.count > 0:

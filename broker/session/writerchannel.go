@@ -74,7 +74,7 @@ type consumer struct {
 	withdrawn  bool // all messages after seen have been requeued
 
 	expendable bool // its last delivery was queue.Expendable
-	mayGoAhead bool // its acks may be applied before the sync: see queue.SettleEarly
+	mayGoAhead bool // its acks, or its get, may be applied before the sync: see queue.SettleEarly
 	waited     int  // how often it has waited for a sync, up to earlyFrom
 	ahead      int  // messages acked since the last ack that waited for a sync
 

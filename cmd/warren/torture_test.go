@@ -124,7 +124,12 @@ func TestTorture(t *testing.T) {
 
 // TestKillsWhileABacklogIsWorkedOff, by consumers with a small prefetch. Their acknowledgements run ahead of the disk, and so do the deliveries
 // that follow from them.
-func TestKillsWhileABacklogIsWorkedOff(t *testing.T) {
+func TestKillsWhileABacklogIsWorkedOff(t *testing.T) { killsInABacklog(t, (*victim).consume) }
+
+// TestKillsWhileABacklogIsPolled with basic.get, whose answers run ahead of the disk.
+func TestKillsWhileABacklogIsPolled(t *testing.T) { killsInABacklog(t, (*victim).poll) }
+
+func killsInABacklog(t *testing.T, work func(*victim, *testing.T, *amqp.Channel)) {
 	dir := filepath.Join(t.TempDir(), "data")
 	random := rand.New(rand.NewPCG(uint64(*cycles), 8))
 	sum := victim{}
@@ -150,7 +155,7 @@ func TestKillsWhileABacklogIsWorkedOff(t *testing.T) {
 		var all sync.WaitGroup
 		for range 1 + cycle%2 {
 			consumer := p.channel()
-			all.Go(func() { v.consume(t, consumer) })
+			all.Go(func() { work(v, t, consumer) })
 		}
 		select {
 		case <-enough:
@@ -312,8 +317,23 @@ func (v *victim) consume(t *testing.T, ch *amqp.Channel) {
 	if err != nil {
 		return
 	}
+	v.work(t, ch, func() (amqp.Delivery, bool) {
+		d, ok := <-deliveries
+		return d, ok
+	})
+}
+
+// poll is consume with basic.get. It also ends when the queue is empty.
+func (v *victim) poll(t *testing.T, ch *amqp.Channel) {
+	v.work(t, ch, func() (amqp.Delivery, bool) {
+		d, ok, err := ch.Get(v.name, false)
+		return d, ok && err == nil
+	})
+}
+
+func (v *victim) work(t *testing.T, ch *amqp.Channel, next func() (amqp.Delivery, bool)) {
 	var open, sent []uint64
-	for d := range deliveries {
+	for d, ok := next(); ok; d, ok = next() {
 		if v.taken != nil {
 			v.taken()
 		}
