@@ -90,7 +90,7 @@ func (c *loadRun) clients() (list []func(<-chan struct{})) {
 	if c.beside != nil {
 		list = append(list, func(over <-chan struct{}) { c.beside(c, over) })
 	}
-	if use := map[consuming]use{fromOffsets: c.reading, restlessly: c.work, seldom: c.visit}[c.consume]; use != nil {
+	if use := map[consuming]use{fromOffsets: c.reading, restlessly: c.work, seldom: c.visit, polling: c.poll}[c.consume]; use != nil {
 		return append(list, func(over <-chan struct{}) { c.reconnecting(over, use) })
 	}
 	for i := range c.queues {

@@ -194,7 +194,11 @@ const behindMost = 20_000
 func (c *loadRun) behind() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.sure*len(c.seen)-c.taken <= behindMost {
+	most := behindMost
+	if c.consume == polling { // a round trip for each message
+		most /= 40
+	}
+	if c.sure*len(c.seen)-c.taken <= most {
 		return false
 	}
 	c.last = time.Now()

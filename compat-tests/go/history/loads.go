@@ -58,6 +58,7 @@ const (
 	fromOffsets
 	restlessly // by workers
 	seldom     // by workers that are mostly away
+	polling    // with basic.get
 )
 
 const usual = 5 * time.Millisecond
@@ -96,6 +97,7 @@ func plainLoads() []load {
 		{name: "classic", queues: []queue{{"h.classic", nil}}, pace: usual},
 		{name: "quorum", queues: []queue{{replicatedQueue, quorum}}, pace: usual},
 		{name: "priorities", queues: []queue{{"h.priorities", amqp.Table{"x-max-priority": int32(5)}}}, pace: usual, priority: true},
+		{name: "polled", queues: []queue{{"h.polled", nil}}, pace: 2 * usual, consume: polling, small: true},
 		{name: "transactions", queues: []queue{{"h.transactions", nil}}, pace: usual, publish: inTransactions, consume: committing},
 		{name: "commits", queues: []queue{{"h.commits", quorum}}, pace: time.Millisecond, consume: committing, small: true},
 		{name: "numbered", queues: []queue{{"h.numbered", amqp.Table{"x-max-length": int32(40), "x-overflow": "reject-publish"}}},
