@@ -68,21 +68,21 @@ type Forwarder struct {
 
 // outbox is the forwarding state of one queue.
 type outbox struct {
-	key      queue.SessionKey      // the session key that it publishes under
-	next     uint64                // number of the first letter that was not fetched
-	fetching bool                  // a fetch has been requested
-	more     bool                  // there is more than was fetched
-	flight   map[uint64]letter     // letters that await confirms, by number
-	bytes    int                   // bytes of those that count as in flight
-	share    int                   // bytes it may have in flight, according to the groups it last sent to
-	stuck    map[uint64]bool       // refused letters to be retried, by number
-	had      map[uint64][]queue.ID // per refused letter, the queues that are known to have it
-	refused  uint64                // a refused letter that has not arrived since. 0: none
-	waiting  bool                  // a retry is scheduled or in progress
-	tried    uint64                // number of the last letter retried in this round
-	pace     pace                  // of the retry rounds
-	done     []span                // confirmed, not yet reported to the machine
-	back     []span                // moved by a job, but their target queues are gone
+	key      queue.SessionKey    // the session key that it publishes under
+	next     uint64              // number of the first letter that was not fetched
+	fetching bool                // a fetch has been requested
+	more     bool                // there is more than was fetched
+	flight   map[uint64]letter   // letters that await confirms, by number
+	bytes    int                 // bytes of those that count as in flight
+	share    int                 // bytes it may have in flight, according to the groups it last sent to
+	stuck    map[uint64]bool     // refused letters to be retried, by number
+	earlier  map[uint64]attempts // per refused letter
+	refused  uint64              // a refused letter that has not arrived since. 0: none
+	waiting  bool                // a retry is scheduled or in progress
+	tried    uint64              // number of the last letter retried in this round
+	pace     pace                // of the retry rounds
+	done     []span              // confirmed, not yet reported to the machine
+	back     []span              // moved by a job, but their target queues are gone
 }
 
 // letter is one dead letter in flight.
@@ -97,7 +97,8 @@ type letter struct {
 	share   int        // the smallest share among its target groups
 }
 
-// part is one publish of a letter, to queues of one group. The parts for a group differ in their channels.
+// part is one publish of a letter, to queues of one group. The parts for a group differ in their channels, also from those of earlier
+// attempts, whose answers may come again.
 type part struct {
 	group   uint64
 	channel uint16
@@ -216,7 +217,7 @@ func (f *Forwarder) outbox(id queue.ID) *outbox {
 		if len(f.queues) >= f.room {
 			f.evictIdle()
 		}
-		o = &outbox{flight: map[uint64]letter{}, stuck: map[uint64]bool{}, had: map[uint64][]queue.ID{}, share: shareFirst, key: f.env.Inboxes.AddForwarder(f)}
+		o = &outbox{flight: map[uint64]letter{}, stuck: map[uint64]bool{}, earlier: map[uint64]attempts{}, share: shareFirst, key: f.env.Inboxes.AddForwarder(f)}
 		f.queues[id], f.keys[o.key] = o, id
 	}
 	return o
@@ -316,11 +317,12 @@ func (f *Forwarder) answered(e *group.Event) {
 // finish settles a letter that has arrived or has no target. A refused letter that must arrive is retried.
 func (f *Forwarder) finish(id queue.ID, o *outbox, number uint64, l letter) {
 	if l.refused && l.keep {
-		o.had[number] = append(o.had[number], l.had...)
+		before := o.earlier[number]
+		o.earlier[number] = attempts{count: before.count + 1, had: append(before.had, l.had...)}
 		f.scheduleRetry(id, o, number)
 		return
 	}
-	delete(o.had, number)
+	delete(o.earlier, number)
 	o.pace.placed++
 	if number == o.refused {
 		f.noteRefused(id, o, 0)

@@ -2,6 +2,7 @@ package forward
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -104,7 +105,7 @@ func (f *Forwarder) sendAgain(o *outbox, b *batch) {
 		f.fetchStuck(b.from.ID)
 		return
 	}
-	maps.DeleteFunc(o.had, func(number uint64, _ []queue.ID) bool { // of purged letters
+	maps.DeleteFunc(o.earlier, func(number uint64, _ attempts) bool { // of purged letters
 		_, flies := o.flight[number]
 		return !flies && !o.stuck[number]
 	})
@@ -118,11 +119,23 @@ func (f *Forwarder) sendAgain(o *outbox, b *batch) {
 // apartMax is how many parts a retry has for the queues of one group that can refuse it. Each is a copy in the group's log.
 const apartMax = 8
 
+// attempts is what the refused publishes of a letter have achieved.
+type attempts struct {
+	count uint
+	had   []queue.ID // the queues that are known to have it
+}
+
+// firstChannel returns the lowest of the next attempt's channels.
+func (a attempts) firstChannel() uint16 {
+	const each = 1 + apartMax
+	return uint16(a.count % (math.MaxUint16 / each) * each)
+}
+
 // partsOf divides a letter's route. A retry leaves out the queues that have the letter, because a queue remembers only so many. A part is
 // refused as a whole, so a retry also sets the queues apart that can refuse: that shows which of the others have it.
 func (f *Forwarder) partsOf(route *routing.Route, o *outbox, number uint64) (parts []part) {
-	had, retried := o.had[number]
-	slices.Sort(had)
+	earlier, retried := o.earlier[number]
+	slices.Sort(earlier.had)
 	for _, g := range route.Groups {
 		if !retried {
 			parts = append(parts, part{group: g.Group, queues: g.Queues})
@@ -131,7 +144,7 @@ func (f *Forwarder) partsOf(route *routing.Route, o *outbox, number uint64) (par
 		var byChannel [1 + apartMax][]queue.ID
 		c, refusing := f.env.Catalog(), 0
 		for _, id := range g.Queues {
-			if _, has := slices.BinarySearch(had, id); has {
+			if _, has := slices.BinarySearch(earlier.had, id); has {
 				continue
 			}
 			channel := 0
@@ -142,7 +155,7 @@ func (f *Forwarder) partsOf(route *routing.Route, o *outbox, number uint64) (par
 		}
 		for channel, queues := range byChannel {
 			if len(queues) > 0 {
-				parts = append(parts, part{g.Group, uint16(channel), queues})
+				parts = append(parts, part{g.Group, earlier.firstChannel() + uint16(channel), queues})
 			}
 		}
 	}
