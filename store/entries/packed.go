@@ -118,10 +118,13 @@ func (s *Store) removeBetween(b *pebble.Batch, from, to uint64) {
 }
 
 // seek is Get for entries that are read in order. The data is borrowed until the iterator moves.
+//
+// An absent entry is no damage here. Entries are freed by the machine's newest state, not by the snapshot's, so a machine that replays its
+// log or catches up may still take them for live.
 func (s *Store) seek(it *pebble.Iterator, index uint64) (Entry, error) {
 	key := s.generation.Entry(nil, index)
 	if !it.SeekGE(key) || !bytes.Equal(it.Key(), key) {
-		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, cmp.Or(store.Explain(it.Error()), errAbsent))
+		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, cmp.Or(store.Explain(it.Error()), oplog.ErrGone))
 	}
 	e, _, err := entryAt(it)
 	if err != nil {
