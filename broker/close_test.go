@@ -2,12 +2,15 @@ package broker
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/rs/zerolog"
 
+	"github.com/warrenmq/warren/broker/forward"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/link"
 	"github.com/warrenmq/warren/broker/peers"
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -40,4 +43,28 @@ func TestAGroupThatIsClosedIsNotLed(t *testing.T) {
 	if err := g.Close(7); err != nil || g.links.Leading(7) || !ended {
 		t.Errorf("%v; still led here: %v; what is done where it is led has ended: %v", err, g.links.Leading(7), ended)
 	}
+}
+
+// TestAFirstDeadLetterDoesNotHoldUpAStop: groups still apply entries while the stop waits for the forwarders.
+func TestAFirstDeadLetterDoesNotHoldUpAStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inboxes := group.NewInboxes(1)
+		g := &groups{env: &forward.Env{Inboxes: inboxes}, forwarders: map[uint64]*forward.Forwarder{}, complete: make(chan struct{})}
+		close(g.complete)
+		hooks := group.Hooks{Catalog: func() *topology.Catalog { return nil }}
+		source, err := group.Open(1, oplog.DirectHost{Clock: func() int64 { return 1 }}, nil, inboxes, hooks, zerolog.Nop())
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.open.Store(&map[uint64]*group.Group{1: source})
+		g.running.Add(1) // the forwarder of another group is in its last pass
+		closed := make(chan error)
+		go func() { closed <- g.close() }()
+		synctest.Wait()
+		g.deadLetters(source, 1)
+		g.running.Done()
+		if err := <-closed; err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -38,8 +38,8 @@ type groups struct {
 
 	workers    *jobs.Workers
 	env        *forward.Env
-	mu         sync.Mutex // guards what follows, and changes of open
-	forwarders map[uint64]*forward.Forwarder
+	mu         sync.Mutex                    // guards what follows, and changes of open
+	forwarders map[uint64]*forward.Forwarder // nil once they are closed
 	running    sync.WaitGroup
 	complete   chan struct{} // closed once all groups serve: until then a target might be missing or not answer
 }
@@ -198,6 +198,10 @@ func (g *groups) follow(change topology.Change) {
 // deadLetters wakes the forwarder of a group, creating it on first use.
 func (g *groups) deadLetters(from *group.Group, id queue.ID) {
 	g.mu.Lock()
+	if g.forwarders == nil { // the letters wait for the next leader
+		g.mu.Unlock()
+		return
+	}
 	f := g.forwarders[from.ID]
 	if f != nil && !f.Of(from) { // the group was closed and reopened
 		f.Close()
@@ -257,6 +261,7 @@ func (g *groups) close() error {
 	for _, f := range g.forwarders {
 		f.Close()
 	}
+	g.forwarders = nil
 	g.mu.Unlock()
 	g.running.Wait()
 	var failed error
