@@ -34,6 +34,9 @@ func (w *Workers) step(at key) (more bool, err error) {
 		o.leading = at.group.Leading()
 		return o
 	})
+	if errors.Is(err, group.ErrNoAnswer) { // the group is stalled, and will not report the job again
+		return true, err
+	}
 	if err != nil || !o.can || !o.leading {
 		return false, err // the leader is notified of the job
 	}

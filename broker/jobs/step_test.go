@@ -2,6 +2,8 @@ package jobs
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -82,4 +84,22 @@ func TestAJobCountsWhatItCannotRead(t *testing.T) {
 	if err != nil || j.State != queue.JobDone || j.Looked != 3 || j.Stayed.Total() != 3 {
 		t.Errorf("%+v, %v", j, err)
 	}
+}
+
+// TestAJobOutlastsAStalledGroup, as when a read of the disk hangs: nothing wakes its worker a second time.
+func TestAJobOutlastsAStalledGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		editor, at := startJob(t, 0)
+		w := New(&Env{Catalog: editor.Catalog, Clock: func() int64 { return 1 }})
+		defer w.Close()
+		if err := at.group.Do(func(*queue.Set) { time.Sleep(20 * time.Second) }); err != nil {
+			t.Fatal(err)
+		}
+		w.Wake(at.group, at.queue)
+		time.Sleep(time.Hour)
+		j, err := group.Asked(t.Context(), at.group, func(s *queue.Set) queue.Job { return s.Jobs(at.queue)[0] })
+		if err != nil || j.State != queue.JobDone {
+			t.Errorf("the job is in state %v: %v", j.State, err)
+		}
+	})
 }
