@@ -91,11 +91,10 @@ func copyLimits(limits map[string]int64) map[string]int64 { return maps.Collect(
 func (e *Editor) DeleteVHost(ctx context.Context, name string) (existed bool, err error) {
 	var v *VHost
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
-		v = c.VHost(name)
-		existed = v != nil
-		if !existed {
+		if c.VHost(name) == nil { // if it existed, an attempt whose answer was lost may have deleted it
 			return meta.Txn{}, nil
 		}
+		v, existed = c.VHost(name), true
 		if v.Protected {
 			return meta.Txn{}, protocol.PreconditionFailed("cannot delete protected virtual host '%s'", name)
 		}

@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"encoding/json"
+	"slices"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -69,7 +70,8 @@ func (e *Editor) RenewVHostKey(ctx context.Context, name string) error {
 	}
 	same := false
 	err = e.ReplaceVHostKeys(ctx, name, func(keys []VHostKey) []VHostKey {
-		if same = len(keys) > 0 && keys[0].Number == v.Keys[0].Number; same {
+		added := slices.ContainsFunc(keys, func(k VHostKey) bool { return k.Number == key.Number }) // by an attempt whose answer was lost
+		if same = len(keys) > 0 && keys[0].Number == v.Keys[0].Number; same && !added {
 			return append(keys, key)
 		}
 		return keys
