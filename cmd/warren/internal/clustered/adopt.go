@@ -88,11 +88,15 @@ func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 	if !ours {
 		return fmt.Errorf("etcd has metadata under %s, and %s has its own: one of them has to go", n.Prefix, n.Dir)
 	}
+	alone := !Known(n.Dir)
 	if err := keepIdentity(n.Dir, uuid); err != nil {
 		return err
 	}
 	for some := range slices.Chunk(missing, copyPairs) {
 		if err := n.copy(ctx, some); err != nil {
+			if alone { // etcd may never take them, and nobody knows the identity yet
+				err = errors.Join(err, os.Remove(filepath.Join(n.Dir, IdentityFile)))
+			}
 			return err
 		}
 	}

@@ -96,3 +96,24 @@ func TestABrokerWithDataBeginsACluster(t *testing.T) {
 		must(t, err)
 	}
 }
+
+// TestABrokerWhoseMetadataEtcdRefusesStaysAlone: only a broker that runs can delete the value that is too large.
+func TestABrokerWhoseMetadataEtcdRefusesStaysAlone(t *testing.T) {
+	small, large := meta.KV{Key: "a", Value: []byte("1"), Revision: 1}, meta.KV{Key: "b", Value: make([]byte, etcdmeta.EmbeddedMaxBytes+1), Revision: 1}
+	n := starting(t, startEtcd(t), "full", small, large)
+	register := func() error {
+		uuid, err := n.identify(t.Context())
+		must(t, err)
+		return n.register(t.Context(), uuid)
+	}
+	if register() == nil {
+		t.Fatal("etcd has taken the value")
+	}
+	if err := CheckAlone(n.Dir); err != nil {
+		t.Errorf("it starts neither in a cluster nor alone: %v", err)
+	}
+	n.Local = meta.NewMemory([]meta.KV{small}, 2)
+	if must(t, register()); CheckAlone(n.Dir) == nil {
+		t.Error("a node of a cluster starts alone")
+	}
+}
