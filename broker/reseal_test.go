@@ -1,0 +1,76 @@
+package broker_test
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+// renewing is logs in memory whose records can be resealed, behind a gate.
+type renewing struct {
+	*gate
+	changed atomic.Int64 // spans
+}
+
+type renewingLog struct {
+	oplog.Log
+	machine oplog.Machine
+	host    *renewing
+}
+
+func (h *renewing) Open(group uint64, members []uint64, m oplog.Machine) (oplog.Log, error) {
+	log, err := h.gate.Open(group, members, m)
+	return renewingLog{log, m, h}, err
+}
+
+// Renew implements oplog.Renewer.
+func (l renewingLog) Renew(change func([]byte) bool, done func(error)) error {
+	return l.Do(func() {
+		l.machine.Live(0, 1<<32, func(s oplog.Span) {
+			if data, there := l.Near(s); there && change(data) {
+				l.host.changed.Add(1)
+			}
+		})
+		done(nil)
+	})
+}
+
+// TestAMessageInFlightWhenTheKeyChanges is resealed if it arrives within five seconds. A later one keeps the old key, and stays readable.
+func TestAMessageInFlightWhenTheKeyChanges(t *testing.T) {
+	for late, resealed := range map[time.Duration]int64{4900 * time.Millisecond: 1, 20 * time.Second: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			logs := &renewing{gate: newGate()}
+			b := start(t, encrypted, func(c *broker.Config) { c.Log, c.NoClients = logs, true })
+			d := topology.QueueDeclaration{VHost: "/", Name: "q", Durable: true}
+			if _, err := b.Editor().DeclareQueue(t.Context(), d, topology.Unlimited("test"), nil); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(10*time.Second - time.Millisecond) // the broker is about to look for new keys
+			logs.Shut()
+			confirmed := make(chan error, 1)
+			go func() { confirmed <- b.SendMessage(t.Context(), broker.Message{RoutingKey: "q", Body: []byte("m")}) }()
+			synctest.Wait()
+			renewed := b.Editor().RenewVHostKey(t.Context(), "/")
+			time.Sleep(late)
+			logs.Lift()
+			if err := errors.Join(renewed, <-confirmed); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Hour)
+			if _, said := ask(t, b, "GET", "/vhosts/%2F/key", ""); !strings.Contains(said, `"done":true`) || logs.changed.Load() != resealed {
+				t.Errorf("%v late: %d resealed, want %d: %s", late, logs.changed.Load(), resealed, said)
+			}
+			m, err := b.ReceiveMessage(t.Context(), "/", "q")
+			if err != nil || string(m.Body) != "m" || m.Ack() != nil {
+				t.Errorf("%v late: %+v, %v", late, m, err)
+			}
+		})
+	}
+}
