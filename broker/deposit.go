@@ -27,6 +27,8 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 	if cleared, reason := env.Alarms.Cleared(); cleared != nil {
 		select {
 		case <-cleared:
+		case <-b.running.Done():
+			return nil, ErrClosed
 		case <-ctx.Done():
 			return nil, fmt.Errorf("the broker takes no messages: %s", reason)
 		}
