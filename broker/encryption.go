@@ -152,5 +152,6 @@ func (b *Broker) forgetVHostKeys(v *topology.VHost) {
 			}
 			b.await(time.After(rewrapPause))
 		}
+		b.config.Logger.Error().Str("vhost", vhost).Str("key", by).Msg("the broker stops, and the master key of a deleted vhost may still be there: delete it in the key service")
 	})
 }

@@ -25,31 +25,47 @@ type resealing struct {
 // messages in flight when the key changed have been applied by then.
 const resealPause = 5 * time.Second
 
+// resealPauseMax is how far the pause grows while passes fail: each reads all messages.
+const resealPauseMax = 15 * time.Minute
+
 // resealedFile is the file in the data directory that records the completed passes.
 const resealedFile = "sealed-anew.json"
 
 func (b *Broker) reseal() {
 	r := &b.resealing
 	r.load(b.resealedPath())
-	for b.await(time.After(resealPause)) {
-		if renewer := b.keys.Renewer(); renewer != nil && !r.has(renewer.Newest) && b.await(time.After(resealPause)) && b.resealAll(renewer) {
+	for pause := resealPause; b.await(time.After(pause)); {
+		switch renewer := b.keys.Renewer(); {
+		case renewer == nil || r.has(renewer.Newest):
+			pause = resealPause
+		case b.await(time.After(resealPause)) && b.resealAll(renewer):
 			r.finish(renewer.Newest, b.resealedPath())
+			pause = resealPause
+		default:
+			pause = min(2*pause, resealPauseMax)
 		}
 	}
 }
 
-// resealAll re-encrypts all groups, and reports whether it finished.
+// resealAll re-encrypts all groups, and reports whether it finished. A group that fails does not hold up the others.
 func (b *Broker) resealAll(renewer *sealing.Renewer) bool {
 	list := slices.SortedFunc(maps.Values(*b.groups.open.Load()), func(a, b *group.Group) int { return int(a.ID) - int(b.ID) })
 	b.config.Logger.Info().Int("groups", len(list)).Msg("messages are sealed anew with the newest keys of their vhosts")
-	for i, g := range list {
-		b.resealing.tell(len(list)-i, renewer.Renewed, renewer.Left)
-		if err := g.Renew(b.running, renewer.Records); err != nil {
-			b.config.Logger.Warn().Err(err).Uint64("group", g.ID).Msg("messages are not sealed anew yet")
+	left := len(list)
+	for _, g := range list {
+		b.resealing.tell(left, renewer.Renewed, renewer.Left)
+		switch err := g.Renew(b.running, renewer.Records); {
+		case b.running.Err() != nil:
 			return false
+		case err != nil:
+			b.config.Logger.Warn().Err(err).Uint64("group", g.ID).Msg("messages are not sealed anew yet")
+		default:
+			left--
 		}
 	}
-	b.resealing.tell(0, renewer.Renewed, renewer.Left)
+	if b.resealing.tell(left, renewer.Renewed, renewer.Left); left > 0 {
+		return false
+	}
 	b.config.Logger.Info().Uint64("messages", renewer.Renewed).Uint64("unreadable", renewer.Left).Msg("messages were sealed anew")
 	return b.running.Err() == nil
 }

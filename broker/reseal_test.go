@@ -16,22 +16,28 @@ import (
 // renewing is logs in memory whose records can be resealed, behind a gate.
 type renewing struct {
 	*gate
-	changed atomic.Int64 // spans
+	changed atomic.Int64    // spans
+	failing atomic.Bool     // the first group cannot be read
+	passes  [2]atomic.Int64 // over the first group, and the others
 }
 
 type renewingLog struct {
 	oplog.Log
 	machine oplog.Machine
 	host    *renewing
+	group   uint64
 }
 
 func (h *renewing) Open(group uint64, members []uint64, m oplog.Machine) (oplog.Log, error) {
 	log, err := h.gate.Open(group, members, m)
-	return renewingLog{log, m, h}, err
+	return renewingLog{log, m, h, group}, err
 }
 
 // Renew implements oplog.Renewer.
 func (l renewingLog) Renew(change func([]byte) bool, done func(error)) error {
+	if l.host.passes[min(l.group-1, 1)].Add(1); l.group == 1 && l.host.failing.Load() {
+		return oplog.ErrDamaged
+	}
 	return l.Do(func() {
 		l.machine.Live(0, 1<<32, func(s oplog.Span) {
 			if data, there := l.Near(s); there && change(data) {
@@ -73,4 +79,23 @@ func TestAMessageInFlightWhenTheKeyChanges(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestAGroupThatCannotBeResealed holds up no other, is tried ever more rarely, and keeps the status from saying that all is done.
+func TestAGroupThatCannotBeResealed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logs := &renewing{gate: newGate()}
+		b := start(t, encrypted, func(c *broker.Config) { c.Log, c.NoClients, c.Groups = logs, true, 2 })
+		if err := b.Editor().RenewVHostKey(t.Context(), "/"); err != nil {
+			t.Fatal(err)
+		}
+		for _, failing := range []bool{true, false} {
+			logs.failing.Store(failing)
+			time.Sleep(time.Hour)
+			_, said := ask(t, b, "GET", "/vhosts/%2F/key", "")
+			if first, others := logs.passes[0].Load(), logs.passes[1].Load(); first > 12 || others == 0 || strings.Contains(said, `"done":true`) == failing {
+				t.Errorf("failing: %v; %d passes over the first group, %d over others: %s", failing, first, others, said)
+			}
+		}
+	})
 }
