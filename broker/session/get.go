@@ -60,7 +60,7 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 	if get.Early {
 		c.waited = earlyFrom // otherwise the next get would wait for this message's ack
 	}
-	if !ahead {
+	if !ahead || w.lazyAcks && time.Since(w.rejected) < letterTime { // syncIfEmpty would use up the time for retries
 		w.hasten()
 	}
 	if ahead && w.lazyAcks {

@@ -53,3 +53,32 @@ func TestADeadLetterIsWaitedFor(t *testing.T) {
 		}
 	})
 }
+
+// TestAPollerFindsItsDeadLetterOnASlowDisk: the sync of its acks does not use up the time in which the get is retried.
+func TestAPollerFindsItsDeadLetterOnASlowDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p, letters := n.pipe(0), n.pipe(0)
+		p.fill("dead", 0)
+		p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true, Arguments: protocol.AppendField(nil, "x-dead-letter-exchange", "")})
+		want[*protocol.QueueDeclareOk](p)
+		p.write(publishesTo("q", 1, 2, 0))
+		for range earlyFrom + 1 {
+			p.send(1, &protocol.BasicGet{Queue: "dead"})
+			want[*protocol.BasicGetEmpty](p)
+		}
+		for range 2 {
+			p.send(1, &protocol.BasicGet{Queue: "q"})
+			want[*protocol.BasicGetOk](p)
+			p.frame() // the header
+		}
+		n.hold()
+		p.send(1, &protocol.BasicAck{DeliveryTag: 1}, &protocol.BasicReject{DeliveryTag: 2}, &protocol.BasicGet{Queue: "dead"})
+		time.Sleep(letterTime * 2 / 3)
+		n.step()
+		letters.write(publishesTo("dead", 1, 1, 0))
+		time.Sleep(letterTime * 2 / 3)
+		n.lift()
+		want[*protocol.BasicGetOk](p)
+	})
+}
