@@ -27,6 +27,8 @@ type stop struct {
 	refusal  *protocol.Error // why it is closed; nil while it is still served
 	waiting  bool            // connection.close and the teardown wait for the consumers
 	teardown func()          // the delayed teardown
+	gets     int             // no-ack gets that their queues have not answered
+	answered func()          // called when none is left; may be nil
 }
 
 // CloseAll closes the open connections, aborts those in the handshake, and returns the number of the former. First it waits until the
@@ -93,7 +95,8 @@ func (s *Session) Close(refusal *protocol.Error) {
 	s.writer.box.order(func(w *writer) {
 		if w.stop.refusal == nil {
 			w.stop.refusal, w.stop.waiting = refusal, true
-			w.endNoAck(w.finishStop)
+			deadline := time.Now().Add(stalledTime)
+			w.endNoAck(func() { w.awaitNoAckGets(deadline, w.finishStop) })
 		}
 	})
 	if s.beginClosing() {
@@ -131,6 +134,23 @@ func (w *writer) endNoAck(then func()) {
 	w.flush()
 	if answered(); open > 0 {
 		time.AfterFunc(stalledTime, func() { w.box.order(func(*writer) { ended() }) })
+	}
+}
+
+// awaitNoAckGets calls then when the no-ack gets in flight are answered, or at the deadline. Their queues do not keep the messages.
+func (w *writer) awaitNoAckGets(deadline time.Time, then func()) {
+	if w.stop.gets == 0 || w.torn {
+		then()
+		return
+	}
+	w.stop.answered = sync.OnceFunc(then)
+	time.AfterFunc(time.Until(deadline), func() { w.box.order(func(w *writer) { w.stop.answered() }) })
+}
+
+// endNoAckGet counts a queue's answer to a no-ack get.
+func (w *writer) endNoAckGet() {
+	if w.stop.gets--; w.stop.gets == 0 && w.stop.answered != nil {
+		w.stop.answered()
 	}
 }
 

@@ -47,7 +47,7 @@ const (
 
 // next requests the next message for a basic.get that arrived at since.
 func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
-	if o.closed || w.broken { // closed in the meantime, or the message could not be sent
+	if o.closed || w.broken || c.noAck && w.stop.refusal != nil { // closed in the meantime, or the message could not be sent
 		w.resume(o.channel)
 		delete(w.consumers, c.id)
 		return
@@ -70,6 +70,9 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 	}
 	if b := w.backend(c.group); b != nil {
 		b.ReceiveMessage(&get, ahead)
+		if c.noAck {
+			w.stop.gets++
+		}
 	}
 }
 
@@ -88,6 +91,9 @@ func (w *writer) syncIfEmpty(o *writerChannel, c *consumer, e *group.Event, sinc
 
 // received handles the queue's answer to a basic.get that arrived at since.
 func (w *writer) received(o *writerChannel, c *consumer, e *group.Event, since time.Time) {
+	if c.noAck {
+		defer w.endNoAckGet()
+	}
 	again := func(w *writer) { w.next(o, c, since) }
 	empty := e.Kind != queue.Got && e.Outcome == queue.Empty
 	if empty && !o.closed && time.Since(w.rejected) < letterTime {

@@ -46,3 +46,32 @@ func TestAStopKeepsAnAutoDeleteQueue(t *testing.T) {
 		})
 	}
 }
+
+// TestAStopAnswersAGetWithoutAck that is waiting for the disk: its queue does not keep the message.
+func TestAStopAnswersAGetWithoutAck(t *testing.T) {
+	for _, stuck := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			p.fill("q", 2)
+			n.hold()
+			get := &protocol.BasicGet{Queue: "q", NoAck: true}
+			p.send(1, get, get)
+			synctest.Wait()
+			n.env.Registry.Close(protocol.Errorf(protocol.CodeConnectionForced, "shutdown"))
+			if stuck { // the stop does not wait for ever
+				p.frame()
+				return
+			}
+			synctest.Wait()
+			n.lift()
+			synctest.Wait()
+			if ready := n.ready("q"); ready != 1 {
+				t.Errorf("%d messages are left", ready)
+			}
+			want[*protocol.BasicGetOk](p)
+			p.frame() // the header
+			want[*protocol.ConnectionClose](p)
+		})
+	}
+}
