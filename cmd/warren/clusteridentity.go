@@ -62,14 +62,10 @@ func (s *server) reissue() {
 	}
 }
 
-// watchIdentity has failed called for a cluster certificate that other nodes would refuse, now or after a change of its files.
+// watchIdentity has failed called when the files of the cluster certificate change, and cannot be used.
 func watchIdentity(v *settings.Values, i *authority.Identity, failed func(error)) {
 	if failed == nil {
 		return
-	}
-	host, _, _ := net.SplitHostPort(clusterAddress(v)) // an invalid address is reported by whoever listens
-	if err := i.Certificate().Leaf.VerifyHostname(host); err != nil {
-		failed(fmt.Errorf("other nodes cannot connect to this one: its cluster certificate is not for its address: %w", err))
 	}
 	i.Failed = func(err error) {
 		if v.Boolean("etcd_embed") {

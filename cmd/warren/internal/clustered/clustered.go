@@ -148,7 +148,10 @@ func (n *Node) open(ctx context.Context) error {
 		return fmt.Errorf("listening for other nodes: %w", err)
 	}
 	if n.Advertise == "" {
-		n.Advertise = l.Addr().String()
+		n.Advertise = n.defaultAddress(l.Addr().String())
+	}
+	if err := n.checkReachable(uuid); err != nil {
+		return errors.Join(err, l.Close())
 	}
 	if err := n.register(ctx, uuid); err != nil {
 		return errors.Join(err, l.Close())

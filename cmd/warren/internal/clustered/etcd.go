@@ -103,6 +103,9 @@ func (n *Node) embed(ctx context.Context) error {
 	if n.Embed == nil {
 		return nil
 	}
+	if err := n.checkEtcdAddress(); err != nil {
+		return err
+	}
 	if len(n.Grow) > 0 && n.Embed.Fresh() { // at later starts, those addresses may belong to another cluster
 		late := time.AfterFunc(openLeast, func() {
 			n.Logger.Warn().Msgf("the node waits to become a member of etcd at %s: most members have to run, and nodes get in one at a time. "+
