@@ -10,6 +10,18 @@ import (
 // TestTheConfiguredLeaderLocator places the queues that have none of their own.
 func TestTheConfiguredLeaderLocator(t *testing.T) {
 	t.Setenv("WARREN_QUEUE_LEADER_LOCATOR", "client-local")
+	t.Setenv("WARREN_QUEUE_MASTER_LOCATOR", "min-masters") // the new name wins
+	wantLocalLeaders(t)
+}
+
+func TestTheOldNameOfTheLeaderLocator(t *testing.T) {
+	t.Setenv("WARREN_QUEUE_MASTER_LOCATOR", "client-local")
+	wantLocalLeaders(t)
+}
+
+// wantLocalLeaders starts a cluster, and checks that the client's node leads the queues without a locator.
+func wantLocalLeaders(t *testing.T) {
+	t.Helper()
 	c := startTrio(t)
 	c.rests()
 	ch := c.nodes[1].channel()
