@@ -25,6 +25,8 @@ import (
 type Spec struct {
 	// Address is host:port; port 0 takes a free one.
 	Address string
+	// Purpose and Setting are for errors: what the listener is for, and the setting that changes Address. Both may be empty.
+	Purpose, Setting string
 	// TLS holds the certificates to present; nil: no TLS.
 	TLS *Certificates
 	// Proxy means that clients connect through proxies that send a PROXY header, version 1 or 2. Trusted are the networks of those proxies.
@@ -61,7 +63,7 @@ func Open(ctx context.Context, s Spec) (*Listener, error) {
 	var lc net.ListenConfig
 	var err error
 	if l.socket, err = lc.Listen(ctx, "tcp", s.Address); err != nil {
-		return nil, err
+		return nil, s.Explain(err)
 	}
 	l.addr = l.socket.Addr()
 	return l, nil
@@ -112,7 +114,9 @@ func (l *Listener) Resume(ctx context.Context) error {
 	var lc net.ListenConfig
 	socket, err := lc.Listen(ctx, "tcp", l.addr.String())
 	if err != nil {
-		return err
+		bound := l.spec
+		bound.Address = l.addr.String()
+		return bound.Explain(err)
 	}
 	l.socket = socket
 	close(l.resumed)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -255,8 +256,10 @@ func (c *clusterCall) recover() error {
 	o.Embed.Logger = zerolog.New(c.out).Level(zerolog.Disabled)
 	ctx, stop := context.WithTimeout(context.Background(), joinTime)
 	defer stop()
-	if err := etcdmeta.GiveUpOthers(ctx, *o.Embed); err != nil {
-		return err
+	if err := etcdmeta.GiveUpOthers(ctx, *o.Embed); errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%w; stop this node first", err)
+	} else if err != nil {
+		return configure.ExplainCluster(c.values, err)
 	}
 	fmt.Fprintln(c.out, "the member of etcd on this node is the only one now: start the node, and see warren doctor")
 	return nil

@@ -107,7 +107,7 @@ func (s *server) tryListeners(c *broker.Config) error {
 	for _, spec := range specs {
 		l, err := net.Listen("tcp", spec.Address)
 		if err != nil {
-			return err
+			return spec.Explain(err)
 		}
 		defer func() { _ = l.Close() }() // the broker reports it if the address is not free
 	}
@@ -120,7 +120,7 @@ func tryReadyFile(file string) error {
 		return nil
 	}
 	if err := writeAtomic(file+".try", ""); err != nil {
-		return err
+		return fmt.Errorf("ready_file %s cannot be written: %w", file, err)
 	}
 	return os.Remove(file + ".try")
 }
@@ -151,7 +151,7 @@ func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*cl
 		err = fmt.Errorf("%w; most nodes have to run, and to reach each other on ports like this one's: %s, %s and %s",
 			err, v.Text("cluster_address"), v.Text("etcd_address"), v.Text("etcd_peer_address"))
 	}
-	return node, err
+	return node, configure.ExplainCluster(v, err)
 }
 
 // inBackground runs f in a goroutine. The returned function cancels it and waits for it.

@@ -10,6 +10,7 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/discovery"
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 	"github.com/warrenmq/warren/store"
@@ -103,7 +104,7 @@ func (p *program) openSearch() (*search, error) {
 		Resolve: net.DefaultResolver.LookupNetIP, Logger: p.logger,
 	})
 	if err != nil {
-		return nil, err
+		return nil, configure.ExplainCluster(v, err)
 	}
 	return &search{Search: s, next: time.NewTimer(0)}, nil
 }

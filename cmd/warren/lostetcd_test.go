@@ -22,7 +22,7 @@ func TestOneOfThreeGoesOn(t *testing.T) {
 		t.Error(said)
 	}
 	recovers = append(recovers, "--force")
-	if said := refusal(t, recovers...); !strings.Contains(said, "address already in use") {
+	if said := refusal(t, recovers...); !strings.Contains(said, "address already in use; stop this node first") {
 		t.Errorf("while the node runs: %s", said)
 	}
 	l.nodes[0].stop()

@@ -134,7 +134,7 @@ func (p *program) open() (err error) {
 		return nil
 	}
 	if err := writeAtomic(file, fmt.Sprintln(os.Getpid())); err != nil {
-		return err
+		return fmt.Errorf("pid_file %s cannot be written: %w", file, err)
 	}
 	p.undo = append(p.undo, func() error { return removeIfThere(file) })
 	return nil

@@ -69,7 +69,8 @@ func (r *remote) hold() {
 	}
 	l, err := net.Listen("tcp", r.address)
 	if err != nil {
-		r.logger.Warn().Err(err).Msg("no node or tool can reach this one by the cookie: RABBITMQ_DIST_PORT names another port")
+		r.logger.Warn().Err(err).Msg("no node or tool can reach this one by the cookie: choose another address with " +
+			"distribution.listener.interface and RABBITMQ_DIST_PORT, or with cluster_listen if that is set")
 		return
 	}
 	r.standIn = l

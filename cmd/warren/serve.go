@@ -185,7 +185,7 @@ func (s *server) announce(socket *controlSocket) error {
 		return nil
 	}
 	if err := writeAtomic(file, s.readyText()); err != nil {
-		return err
+		return fmt.Errorf("ready_file %s cannot be written: %w", file, err)
 	}
 	s.closeAll = append(s.closeAll, func() error { return removeIfThere(file) })
 	return nil

@@ -73,7 +73,7 @@ func (p *program) openSocket(path string, listen func(string) (net.Listener, err
 		return nil, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("cannot listen for the command-line tools: %w; give control_socket another path", err)
 	}
 	c := &controlSocket{node: p.values.Text("node_name"), path: path, booting: &p.booting, closing: make(chan struct{})}
 	c.http = &http.Server{
@@ -108,7 +108,7 @@ func listenAt(path string) (net.Listener, error) {
 		return nil, fmt.Errorf("%s: the control socket is in use by another process", path)
 	}
 	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 { // copying may turn a socket into an empty file
-		return nil, fmt.Errorf("%s is a file, and stays as it is: give control_socket another path", path)
+		return nil, fmt.Errorf("%s is a file, and stays as it is", path)
 	}
 	if err := removeIfThere(path); err != nil {
 		return nil, err

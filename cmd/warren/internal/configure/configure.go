@@ -252,18 +252,21 @@ func Alarms(v *settings.Values) (memory, disk uint64, err error) {
 func listeners(v *settings.Values, trusted *truststore.Store, failed func(error)) (list []listen.Spec, err error) {
 	proxy, proxies := v.Boolean("proxy_protocol"), v.Networks("proxy_protocol_trusted")
 	timeout := milliseconds(v.Number("ssl_handshake_timeout"))
-	add := func(certificates *listen.Certificates, addresses []string) {
+	add := func(certificates *listen.Certificates, addresses []string, purpose, ours, theirs string) {
 		for _, address := range addresses {
-			list = append(list, listen.Spec{Address: address, TLS: certificates, Proxy: proxy, Trusted: proxies, PrepareTimeout: timeout})
+			list = append(list, listen.Spec{
+				Address: address, Purpose: purpose, Setting: amqpSetting(v, ours, theirs, address),
+				TLS: certificates, Proxy: proxy, Trusted: proxies, PrepareTimeout: timeout,
+			})
 		}
 	}
-	add(nil, addresses(v, "listen", "listeners.tcp", true))
+	add(nil, addresses(v, "listen", "listeners.tcp", true), "AMQP", "listen", "listeners.tcp")
 	if secure := addresses(v, "listen_tls", "listeners.ssl", false); len(secure) > 0 {
 		certificates, err := certificates(v, "ssl_options", trusted, failed)
 		if err != nil {
 			return nil, err
 		}
-		add(certificates, secure)
+		add(certificates, secure, "AMQP over TLS", "listen_tls", "listeners.ssl")
 	}
 	if len(list) == 0 {
 		return nil, fmt.Errorf("there is no address to listen on for AMQP: listeners.tcp and listeners.ssl are none")
@@ -287,19 +290,19 @@ func Interface(v *settings.Values) string {
 	return widest
 }
 
-// webKeys are the settings of a listener for HTTP: Warren's, RabbitMQ's KIND.tcp and KIND.ssl, and RabbitMQ's ports.
-type webKeys struct{ ours, kind, port, secure string }
+// webKeys are the settings of a listener for HTTP: Warren's, RabbitMQ's KIND.tcp and KIND.ssl, RabbitMQ's ports, and what it is for.
+type webKeys struct{ ours, kind, port, secure, purpose string }
 
 var (
-	managementKeys = webKeys{"management_listen", "management", "15672", "15671"}
-	metricsKeys    = webKeys{"metrics_listen", "prometheus", "15692", "15691"}
+	managementKeys = webKeys{"management_listen", "management", "15672", "15671", "the HTTP API"}
+	metricsKeys    = webKeys{"metrics_listen", "prometheus", "15692", "15691", "Prometheus"}
 )
 
 // webListeners are the addresses for the HTTP API, or for Prometheus.
 func webListeners(v *settings.Values, keys *webKeys, failed func(error)) (list []listen.Spec, err error) {
 	timeout := milliseconds(v.Number("ssl_handshake_timeout"))
 	for _, address := range webAddresses(v, keys.ours, keys.kind+".tcp", keys.port) {
-		list = append(list, listen.Spec{Address: address, PrepareTimeout: timeout})
+		list = append(list, listen.Spec{Address: address, Purpose: keys.purpose, Setting: webSetting(v, keys.ours, keys.kind+".tcp"), PrepareTimeout: timeout})
 	}
 	secure := webAddresses(v, keys.ours+"_tls", keys.kind+".ssl", keys.secure)
 	if len(secure) == 0 {
@@ -307,7 +310,10 @@ func webListeners(v *settings.Values, keys *webKeys, failed func(error)) (list [
 	}
 	certificates, err := certificates(v, keys.kind+".ssl", nil, failed)
 	for _, address := range secure {
-		list = append(list, listen.Spec{Address: address, TLS: certificates, PrepareTimeout: timeout})
+		list = append(list, listen.Spec{
+			Address: address, Purpose: keys.purpose + " over TLS", Setting: webSetting(v, keys.ours+"_tls", keys.kind+".ssl"),
+			TLS: certificates, PrepareTimeout: timeout,
+		})
 	}
 	return list, err
 }
