@@ -71,3 +71,12 @@ func TestAFileThatCannotBeMadeNamesItsSetting(t *testing.T) {
 		}
 	}
 }
+
+func TestAReadyFileThatIsADirectoryLeavesNothingBehind(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.Mkdir(filepath.Join(dir, "ready"), 0o700))
+	code := launch(t, dir, "--ephemeral", "--listen", "127.0.0.1:0", "--ready-file", "ready").ends()
+	if left, _ := filepath.Glob(filepath.Join(dir, "ready.*")); code != 1 || len(left) > 0 {
+		t.Errorf("exit code %d, left %v", code, left)
+	}
+}

@@ -216,7 +216,10 @@ func writeAtomic(file, text string) error {
 	if err := os.WriteFile(unfinished, []byte(text), 0o644); err != nil { //nolint:gosec // it holds no secret
 		return err
 	}
-	return os.Rename(unfinished, file)
+	if err := os.Rename(unfinished, file); err != nil {
+		return errors.Join(err, os.Remove(unfinished))
+	}
+	return nil
 }
 
 func (s *server) close() error { return closeAll(s.closeAll) }
