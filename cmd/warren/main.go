@@ -77,7 +77,19 @@ func call(name string, args []string) int {
 	if run := subcommands[command]; run != nil {
 		return reportError(run(args))
 	}
-	return reportError(fmt.Errorf("unexpected argument %q; see warren --help", command))
+	return reportError(unexpectedArgument(command))
+}
+
+// unexpectedArgument refuses a word on a broker's command line, and says what may have been meant.
+func unexpectedArgument(word string) error {
+	hint := "see warren --help, and for rabbitmqctl's commands warren ctl help"
+	switch {
+	case subcommands[word] != nil, slices.Contains([]string{"serve", "ctl", "doctor", "lb"}, word):
+		hint = "the command comes first, and then its flags: warren " + word + " ..."
+	case filepath.Ext(word) == ".conf":
+		hint = "write --config " + word
+	}
+	return fmt.Errorf("unexpected argument %q; %s", word, hint)
 }
 
 // reportError prints an error to standard error, in one line, and returns the exit code.

@@ -334,6 +334,9 @@ func TestWhatCannotBeIsOneLine(t *testing.T) {
 		{"a flag without its value", []string{"--listen"}, "listen"},
 		{"a value that is none", []string{"--ephemeral=perhaps"}, "perhaps"},
 		{"an argument", []string{"serve", "what"}, `unexpected argument`},
+		{"a flag before the command", []string{"--data-dir", "held", "ctl", "status"}, "the command comes first"},
+		{"a file without its flag", []string{"rabbitmq.conf"}, "write --config rabbitmq.conf"},
+		{"a command of rabbitmqctl", []string{"list_queues"}, "warren ctl help"},
 		{"an address that is none", []string{"--ephemeral", "--listen", "nonsense"}, "nonsense"},
 		{"a host that is unknown", []string{"--ephemeral", "--listen", "256.0.0.1:0"}, "256.0.0.1"},
 	} {

@@ -61,7 +61,7 @@ func serve(args []string, from settings.Sources) (err error) {
 		return err
 	}
 	if len(rest) > 0 {
-		return fmt.Errorf("unexpected argument %q; see warren --help", rest[0])
+		return unexpectedArgument(rest[0])
 	}
 	from.Prompt = sync.OnceValues(askPassphrase) // at the start, and not at each reload
 	p := &program{from: from, hangups: make(chan os.Signal, 1), orders: make(chan func(context.Context))}
