@@ -116,7 +116,7 @@ func (s *server) tryListeners(c *broker.Config) error {
 
 // tryReadyFile checks, for the same reason, that the ready file can be written.
 func tryReadyFile(file string) error {
-	if file == "" {
+	if file == "" || isDevice(file) {
 		return nil
 	}
 	if err := writeAtomic(file+".try", ""); err != nil {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -78,5 +79,25 @@ func TestAReadyFileThatIsADirectoryLeavesNothingBehind(t *testing.T) {
 	code := launch(t, dir, "--ephemeral", "--listen", "127.0.0.1:0", "--ready-file", "ready").ends()
 	if left, _ := filepath.Glob(filepath.Join(dir, "ready.*")); code != 1 || len(left) > 0 {
 		t.Errorf("exit code %d, left %v", code, left)
+	}
+}
+
+// TestNoSettingReplacesASpecialFile: a broker that runs as root could remove the machine's /dev/null.
+func TestNoSettingReplacesASpecialFile(t *testing.T) {
+	dir := t.TempDir()
+	null, pipe := filepath.Join(dir, "null"), filepath.Join(dir, "pipe")
+	must(t, os.Symlink(os.DevNull, null))
+	must(t, syscall.Mkfifo(pipe, 0o600))
+	run(t, dir, "--ephemeral", "--pid-file", null).stop()
+	for _, flag := range []string{"--pid-file", "--ready-file", "--control-socket"} {
+		p := launch(t, dir, "--ephemeral", "--listen", "127.0.0.1:0", flag, pipe)
+		if code, said := p.ends(), p.stderr.String(); code != 1 || !strings.Contains(said, pipe) {
+			t.Errorf("%s: exit code %d: %s", flag, code, said)
+		}
+	}
+	for file, kind := range map[string]os.FileMode{null: os.ModeSymlink, pipe: os.ModeNamedPipe} {
+		if info, err := os.Lstat(file); err != nil || info.Mode().Type() != kind {
+			t.Errorf("%s was replaced or removed: %v", file, err)
+		}
 	}
 }

@@ -133,10 +133,11 @@ func (p *program) open() (err error) {
 	if file == "" {
 		return nil
 	}
-	if err := writeAtomic(file, fmt.Sprintln(os.Getpid())); err != nil {
-		return fmt.Errorf("pid_file %s cannot be written: %w", file, err)
+	remove, err := writeRunFile("pid_file", file, fmt.Sprintln(os.Getpid()))
+	if err != nil {
+		return err
 	}
-	p.undo = append(p.undo, func() error { return removeIfThere(file) })
+	p.undo = append(p.undo, remove)
 	return nil
 }
 

@@ -184,10 +184,11 @@ func (s *server) announce(socket *controlSocket) error {
 	if file == "" {
 		return nil
 	}
-	if err := writeAtomic(file, s.readyText()); err != nil {
-		return fmt.Errorf("ready_file %s cannot be written: %w", file, err)
+	remove, err := writeRunFile("ready_file", file, s.readyText())
+	if err != nil {
+		return err
 	}
-	s.closeAll = append(s.closeAll, func() error { return removeIfThere(file) })
+	s.closeAll = append(s.closeAll, remove)
 	return nil
 }
 
@@ -208,18 +209,6 @@ func (s *server) readyText() (text string) {
 var readyNames = map[string]string{
 	"amqp": "AMQP", "amqp/ssl": "AMQPS", "http": "HTTP", "https": "HTTPS",
 	"http/prometheus": "METRICS", "https/prometheus": "METRICSS",
-}
-
-// writeAtomic writes a file atomically, by renaming.
-func writeAtomic(file, text string) error {
-	unfinished := fmt.Sprintf("%s.%d", file, os.Getpid())
-	if err := os.WriteFile(unfinished, []byte(text), 0o644); err != nil { //nolint:gosec // it holds no secret
-		return err
-	}
-	if err := os.Rename(unfinished, file); err != nil {
-		return errors.Join(err, os.Remove(unfinished))
-	}
-	return nil
 }
 
 func (s *server) close() error { return closeAll(s.closeAll) }

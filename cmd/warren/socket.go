@@ -90,12 +90,9 @@ func (p *program) openSocket(path string, listen func(string) (net.Listener, err
 	return c, nil
 }
 
-// removeIfThere removes a file, unless it is gone.
-func removeIfThere(file string) error {
-	if err := os.Remove(file); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
+// replaceable reports whether a new socket may take a file's place. Copying may have turned an old one into an empty file.
+func replaceable(info os.FileInfo) bool {
+	return info.Mode()&(os.ModeDir|os.ModeDevice|os.ModeNamedPipe) == 0 && (!info.Mode().IsRegular() || info.Size() == 0)
 }
 
 // listenAt creates a socket that only this user can open, replacing a stale one.
@@ -107,8 +104,8 @@ func listenAt(path string) (net.Listener, error) {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%s: the control socket is in use by another process", path)
 	}
-	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 { // copying may turn a socket into an empty file
-		return nil, fmt.Errorf("%s is a file, and stays as it is", path)
+	if info, err := os.Lstat(path); err == nil && !replaceable(info) {
+		return nil, fmt.Errorf("%s is no socket, and stays as it is", path)
 	}
 	if err := removeIfThere(path); err != nil {
 		return nil, err
