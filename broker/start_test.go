@@ -116,6 +116,17 @@ func (g *gate) Open(group uint64, members []uint64, m oplog.Machine) (oplog.Log,
 	return &gatedLog{Log: log, gate: g}, err
 }
 
+// Step lets pass what is held back now. The gate stays shut.
+func (g *gate) Step() {
+	g.mu.Lock()
+	behind := g.behind
+	g.behind = nil
+	g.mu.Unlock()
+	for _, pass := range behind {
+		pass()
+	}
+}
+
 // Shut holds back what is proposed from now on.
 func (g *gate) Shut() {
 	g.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/client"
@@ -23,6 +24,7 @@ var ackModes = []string{"ack_requeue_true", "ack_requeue_false", "reject_requeue
 const (
 	messagesMax     = 50_000
 	messageBytesMax = 128 << 20
+	fetchTimeMax    = api.AnswerTime / 2 // the rest is for writing the response
 )
 
 // getMessages fetches messages from a queue, and requeues them if the ack mode specifies it.
@@ -117,9 +119,9 @@ type getBatch struct {
 // take fetches messages and then settles all of them according to the mode. They are requeued if the client has disconnected by then, or if
 // there is no memory.
 func (t *getBatch) take(queue string) error {
-	ctx := t.HTTP.Context()
+	ctx, began := t.HTTP.Context(), time.Now()
 	var failure error
-	for failure == nil && int64(len(t.all)) < t.count && t.bytes < messageBytesMax && ctx.Err() == nil {
+	for failure == nil && int64(len(t.all)) < t.count && t.bytes < messageBytesMax && time.Since(began) < fetchTimeMax && ctx.Err() == nil {
 		m, err := t.conn.Call(1, &protocol.BasicGet{Queue: queue})
 		if err != nil {
 			return err
@@ -132,7 +134,7 @@ func (t *getBatch) take(queue string) error {
 		if one.props, one.size, err = t.conn.Header(); err != nil {
 			return err
 		}
-		failure = t.claimMemory(one.size + uint64(len(one.props)))
+		failure = cmp.Or(t.claimMemory(one.size+uint64(len(one.props))), t.conn.Prolong())
 		if one.body, err = t.conn.Body(one.size); err != nil {
 			return err
 		}
@@ -159,8 +161,7 @@ func (t *getBatch) claimMemory(size uint64) error {
 	if strings.HasSuffix(t.mode, "requeue_false") { // a write timeout would lose the messages
 		within = api.WriteTime
 	}
-	failure := t.ClaimAnswer(int64(api.Copies*size+min(further, messageBytesMax)), within)
-	return cmp.Or(t.conn.Prolong(), failure)
+	return t.ClaimAnswer(int64(api.Copies*size+min(further, messageBytesMax)), within)
 }
 
 func settle(c *client.Conn, all []found, mode string) error {
