@@ -98,7 +98,7 @@ func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv
 		otherwise[i] = clientv3.OpGet(s.Prefix+g.Key, clientv3.WithKeysOnly())
 	}
 	least := s.mirror.seen()
-	response, err := s.send(ctx, s.comparisons(guards), ops, otherwise)
+	response, resent, err := s.send(ctx, s.comparisons(guards), ops, otherwise)
 	if err == nil {
 		if response.Succeeded && changed(response.Responses) {
 			least++
@@ -112,13 +112,15 @@ func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv
 	switch {
 	case !response.Succeeded:
 		now := found(guards, response.Responses)
+		if resent && s.mirror.shows(ctx, revision, now) == nil {
+			if made := s.madeAt(ops, least); made > 0 {
+				return made, nil
+			}
+		}
 		if owners.moved(now) {
 			return 0, errMoved
 		}
-		if err := s.mirror.shows(ctx, revision, now); err != nil {
-			return 0, unavailable(err)
-		}
-		return 0, meta.ErrConflict
+		return 0, cmp.Or(unavailable(s.mirror.shows(ctx, revision, now)), meta.ErrConflict)
 	case changed(response.Responses):
 		err = s.mirror.wait(ctx, revision)
 	default: // the keys to delete were already gone, so no event will come
@@ -164,16 +166,20 @@ func changed(responses []*etcdserverpb.ResponseOp) bool {
 	return false
 }
 
+// keyOf returns the key that an op writes, also if it is a conditional deletion: see part.since.
+func (s *Store) keyOf(op *clientv3.Op) string {
+	if op.IsTxn() {
+		_, then, _ := op.Txn()
+		op = &then[0]
+	}
+	return strings.TrimPrefix(string(op.KeyBytes()), s.Prefix)
+}
+
 // left returns the revisions of the keys that were not deleted: 0 if a key was missing, or its revision if it was recreated meanwhile.
 func (s *Store) left(ops []clientv3.Op, responses []*etcdserverpb.ResponseOp) map[string]int64 {
 	list := map[string]int64{}
 	for i := range ops {
-		op := &ops[i]
-		if op.IsTxn() {
-			_, then, _ := op.Txn()
-			op = &then[0]
-		}
-		name := strings.TrimPrefix(string(op.KeyBytes()), s.Prefix)
+		name := s.keyOf(&ops[i])
 		list[name] = 0
 		for _, r := range responses[i].GetResponseTxn().GetResponses() {
 			for _, kv := range r.GetResponseRange().GetKvs() {
