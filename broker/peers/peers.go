@@ -5,6 +5,7 @@ package peers
 import (
 	"cmp"
 	"errors"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 
@@ -85,6 +86,7 @@ const (
 func New(env Env) *Brokers {
 	env.Upgrade = cmp.Or[format.Upgrade](env.Upgrade, format.Done{})
 	b := &Brokers{Env: env, open: map[uint64]request{}, ended: make(chan struct{})}
+	b.last = rand.Uint64() >> 1 // answers to an earlier life of this node may still arrive
 	b.Handle(sayCounts, b.Told)
 	for first, take := range map[byte]func(from uint64, r *Reader) error{
 		sayReply: b.replied, sayAlarms: b.alarmed, sayAnswer: b.answered, sayRequest: b.asked, sayCall: b.called, sayQuestion: b.questioned,
