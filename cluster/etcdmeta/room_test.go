@@ -104,6 +104,7 @@ func TestAMemberDoesNotFillItsDiskToMakeRoom(t *testing.T) {
 	if after, _ := r.sizes(); after < before || err == nil || !strings.Contains(err.Error(), "MB more on its disk") {
 		t.Errorf("the file had %.0f bytes, and has %.0f: %v", before, after, err)
 	}
+	look() // the first check above may have failed already, and then nothing is compacted yet
 	look()
 	a.commit(meta.Txn{Ops: []meta.Op{put("same", largeValue)}})
 }
