@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -92,17 +93,28 @@ func (s *Session) abortIfWriting() {
 // if the client blocks the writer by not reading.
 func (s *Session) Close(refusal *protocol.Error) {
 	s.stopping.Store(true)
-	s.writer.box.order(func(w *writer) {
-		if w.stop.refusal == nil {
-			w.stop.refusal, w.stop.waiting = refusal, true
-			deadline := time.Now().Add(stalledTime)
-			w.endNoAck(func() { w.awaitNoAckGets(deadline, w.finishStop) })
-		}
-	})
+	s.writer.box.order(func(w *writer) { w.beginStop(refusal) })
 	if s.beginClosing() {
 		s.interrupt()
 	}
 	time.AfterFunc(stalledTime, s.abortIfWriting)
+}
+
+// dismiss is refuse for a client that has lost its rights, and has broken no rule of the protocol: it loses no message.
+func (r *reader) dismiss(refusal *protocol.Error, method protocol.MethodID) {
+	refusal.Method = cmp.Or(refusal.Method, method)
+	r.stopping.Store(true)
+	r.beginClosing()
+	r.order(func(w *writer) { w.beginStop(refusal) })
+}
+
+// beginStop sends connection.close once the messages that queues have dropped for this connection are sent.
+func (w *writer) beginStop(refusal *protocol.Error) {
+	if w.stop.refusal == nil {
+		w.stop.refusal, w.stop.waiting = refusal, true
+		deadline := time.Now().Add(stalledTime)
+		w.endNoAck(func() { w.awaitNoAckGets(deadline, w.finishStop) })
+	}
 }
 
 // endNoAck ends the no-ack consumers, and calls then when the messages that their queues have dropped are sent. A durable auto-delete queue

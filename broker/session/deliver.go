@@ -287,6 +287,9 @@ func withCounts(props []byte, e *group.Event) []byte {
 
 // got replies to basic.get with a message.
 func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
+	if c.noAck && !e.NoAck && (w.mute || w.broken) { // it cannot be sent, so it must not be settled: the teardown requeues it
+		return
+	}
 	var m message.Message
 	if err := w.parse(c, e.Data, &m); err != nil {
 		w.unreadable(c, e, err)

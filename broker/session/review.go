@@ -70,7 +70,7 @@ func (w *writer) lose(lost []auth.Question) {
 	case w.torn || w.refused:
 		return
 	case slices.Contains(lost, auth.Question{VHost: w.vhost}):
-		w.refuse(w.principal.Outside(w.vhost))
+		w.Close(w.principal.Outside(w.vhost))
 		return
 	case len(lost) > 0:
 		w.cancelForbidden(func(queue string) bool { return !slices.Contains(lost, w.reading(queue)) })

@@ -48,11 +48,11 @@ func (r *reader) stopExpiry() {
 func (r *reader) updateSecret(m *protocol.ConnectionUpdateSecret) {
 	if _, err := r.principal.Renew(auth.Secret(m.NewSecret)); err != nil {
 		r.env.Logins.Warn().Uint64("conn", r.id).Str("user", r.principal.Name()).Err(err).Msg("a new secret is refused")
-		r.refuse(protocol.Errorf(protocol.CodeNotAllowed, "New secret was refused by one of the backends"), m.ID())
+		r.dismiss(protocol.Errorf(protocol.CodeNotAllowed, "New secret was refused by one of the backends"), m.ID())
 		return
 	}
 	if refusal := r.principal.Enter(r.catalog(), r.vhost); refusal != nil {
-		r.refuse(refusal, m.ID())
+		r.dismiss(refusal, m.ID())
 		return
 	}
 	r.refreshRights()

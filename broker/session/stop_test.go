@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -74,4 +75,74 @@ func TestAStopAnswersAGetWithoutAck(t *testing.T) {
 			want[*protocol.ConnectionClose](p)
 		})
 	}
+}
+
+// TestLosingTheVHostLosesNoMessage that is on its way to a client without acknowledgements.
+func TestLosingTheVHostLosesNoMessage(t *testing.T) {
+	for how, lose := range map[string]func(*node, *piped){
+		"a review": func(n *node, _ *piped) {
+			n.env.Registry.Each(func(s *Session) {
+				s.writer.box.order(func(w *writer) { w.lose([]auth.Question{{VHost: "/"}}) })
+			})
+		},
+		"a new secret": func(n *node, p *piped) {
+			if _, err := n.editor.DeletePermission(n.t.Context(), "/", "guest"); err != nil {
+				n.t.Fatal(err)
+			}
+			p.send(0, &protocol.ConnectionUpdateSecret{NewSecret: "guest"})
+		},
+	} {
+		for _, take := range []protocol.Method{&protocol.BasicGet{Queue: "q", NoAck: true}, &protocol.BasicConsume{Queue: "q", NoAck: true}} {
+			t.Run(how+", "+take.ID().String(), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					const all = 10
+					n := newSilentNode(t)
+					p := n.pipe(0)
+					p.fill("q", all)
+					n.hold()
+					p.send(1, take)
+					synctest.Wait()
+					lose(n, p)
+					synctest.Wait()
+					n.lift()
+					if given, ready := p.messagesUntilEnd(), n.ready("q"); given+ready != all {
+						t.Errorf("of %d messages, %d were given and %d are left", all, given, ready)
+					}
+				})
+			})
+		}
+	}
+}
+
+// messagesUntilEnd counts the messages that arrive until the broker closes the socket.
+func (p *piped) messagesUntilEnd() (count int) {
+	for f, ok := p.frame(); ok; f, ok = p.frame() {
+		if f.Type == protocol.FrameHeader {
+			count++
+		}
+	}
+	return count
+}
+
+// TestAGetThatCannotBeAnsweredSettlesNothing in a queue that retains the message until it is sent.
+func TestAGetThatCannotBeAnsweredSettlesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		n.env.Replicated = true
+		p := n.pipe(0)
+		p.fill("q", 1)
+		n.hold()
+		p.send(1, &protocol.BasicGet{Queue: "q", NoAck: true})
+		synctest.Wait()
+		p.send(2, &protocol.ChannelOpen{}) // the unread answer blocks the writer, so that the error and the message meet in one round
+		synctest.Wait()
+		n.env.Registry.Each(func(s *Session) {
+			s.writer.box.order(func(w *writer) { w.refuse(reusedTag("tag")) })
+		})
+		n.lift()
+		synctest.Wait()
+		if given, ready := p.messagesUntilEnd(), n.ready("q"); given+ready != 1 {
+			t.Errorf("%d messages were given and %d are left", given, ready)
+		}
+	})
 }
