@@ -57,6 +57,7 @@ type Server struct {
 	web     *http.Server
 
 	abandoned func(net.Conn) bool
+	handovers api.Handovers
 
 	askNode      *cluster.Question[nodeAsked, api.Object]
 	prefix       string // see Options.PathPrefix
@@ -122,8 +123,12 @@ func (s *Server) Serve(l net.Listener) error {
 // Sample periodically drops the counters of what is deleted and, if they are wanted, records all statistics, until the context ends.
 func (s *Server) Sample(ctx context.Context, wanted bool) { s.history.Run(ctx, wanted) }
 
-// Close shuts the API down. Requests in progress get a second to finish.
+// handoverTime is how long a stop waits for answers that hold the only copy of messages.
+const handoverTime = 5 * time.Second
+
+// Close shuts the API down. After the open handovers, requests in progress get a second to finish.
 func (s *Server) Close() error {
+	s.handovers.Close(handoverTime)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if err := s.web.Shutdown(ctx); err != nil {
@@ -169,7 +174,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r.URL.RawQuery = api.Escaped(r.URL.RawQuery)
-	q := &request{&api.Request{HTTP: r, Writer: w, Values: values, BodyMax: s.BodyMax, Budgets: s.budgets}, s}
+	q := &request{&api.Request{HTTP: r, Writer: w, Values: values, BodyMax: s.BodyMax, Budgets: s.budgets, Handovers: &s.handovers}, s}
 	defer q.Release()
 	if f := q.authorise(route); f != nil {
 		f.Send(w)

@@ -55,7 +55,7 @@ func (q *Request) ClaimAnswer(bytes int64, within time.Duration) error {
 	return nil
 }
 
-// Release releases the memory that the request has claimed.
+// Release releases the memory that the request has claimed, and ends its handover.
 func (q *Request) Release() {
 	for _, giveBack := range q.claims {
 		giveBack()

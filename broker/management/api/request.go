@@ -36,6 +36,7 @@ type Request struct {
 	Actor     topology.Actor  // who makes the changes: normally the principal
 	BodyMax   int64           // maximum body size in bytes; 0: the route's own limit
 	Budgets   *limits.Budgets // nil: unlimited memory
+	Handovers *Handovers
 	claims    []func()
 }
 

@@ -116,8 +116,8 @@ type getBatch struct {
 	claimed  bool
 }
 
-// take fetches messages and then settles all of them according to the mode. They are requeued if the client has disconnected by then, or if
-// there is no memory.
+// take fetches messages and then settles all of them according to the mode. They are requeued if the client has disconnected by then, if
+// there is no memory, or if the broker is stopping.
 func (t *getBatch) take(queue string) error {
 	ctx, began := t.HTTP.Context(), time.Now()
 	var failure error
@@ -144,11 +144,17 @@ func (t *getBatch) take(queue string) error {
 	if ctx.Err() != nil {
 		failure = errGone
 	}
+	if failure == nil && t.removes() {
+		failure = t.BeginHandover()
+	}
 	if failure != nil {
 		t.mode = "ack_requeue_true"
 	}
 	return cmp.Or(settle(t.conn, t.all, t.mode), failure)
 }
+
+// removes reports whether the mode takes the messages out of their queue for good.
+func (t *getBatch) removes() bool { return strings.HasSuffix(t.mode, "requeue_false") }
 
 // claimMemory accounts for the next message. Once the response exceeds api.Small, it claims the memory that the rest may need.
 func (t *getBatch) claimMemory(size uint64) error {
@@ -158,7 +164,7 @@ func (t *getBatch) claimMemory(size uint64) error {
 	t.claimed = true
 	further := uint64(t.count-int64(len(t.all))-1) * t.MessageMax()
 	within := api.AnswerTime
-	if strings.HasSuffix(t.mode, "requeue_false") { // a write timeout would lose the messages
+	if t.removes() { // a write timeout would lose the messages
 		within = api.WriteTime
 	}
 	return t.ClaimAnswer(int64(api.Copies*size+min(further, messageBytesMax)), within)
