@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
 )
 
 // TestSendAndReceive goes through what somebody types who has no client.
@@ -117,4 +119,27 @@ func TestReceiveEndsThoughNobodyReadsIt(t *testing.T) {
 		q, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
 		return err == nil && q.Messages == 1
 	})
+}
+
+// TestAnInterruptedReceivePrintsWhatIsOnItsWay: given back, it would count against the delivery limit.
+func TestAnInterruptedReceivePrintsWhatIsOnItsWay(t *testing.T) {
+	const all = 2000
+	p := run(t, t.TempDir(), "--metrics-listen", "")
+	ch := p.channel()
+	if _, err := ch.QueueDeclare("q", true, false, false, false, map[string]any{"x-queue-type": "quorum", "x-delivery-limit": 0}); err != nil {
+		t.Fatal(err)
+	}
+	for range all - 1 {
+		if err := ch.Publish("", "q", false, false, amqp.Publishing{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	publish(t, ch, "q", "last")
+	receiver := launch(t, t.TempDir(), "receive", "--url", "amqp://guest:guest@"+p.addr, "q", "--follow")
+	eventually(t, "it prints", func() bool { return receiver.stdout.String() != "" })
+	receiver.stop()
+	q, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
+	if printed := strings.Count(receiver.stdout.String(), "\n"); err != nil || printed+q.Messages != all {
+		t.Errorf("of %d messages, %d were printed and %d are left: %v", all, printed, q.Messages, err)
+	}
 }

@@ -104,7 +104,7 @@ func (s *session) follow(ctx context.Context, queue string, count int, out *prin
 	for n := 1; ; n++ {
 		select {
 		case <-ctx.Done():
-			return nil
+			return s.finish(messages, out)
 		case m, more := <-messages:
 			if !more {
 				return fmt.Errorf("the queue %q was deleted, or is not available", queue)
@@ -119,6 +119,17 @@ func (s *session) follow(ctx context.Context, queue string, count int, out *prin
 			}
 		}
 	}
+}
+
+// finish cancels the consumer, and prints the message that may be on its way.
+func (s *session) finish(messages <-chan amqp.Delivery, out *printer) error {
+	if err := s.channel.Cancel(consumerTag, false); err != nil {
+		return err
+	}
+	if m, more := <-messages; more {
+		return out.print(&m)
+	}
+	return nil
 }
 
 // printer writes bodies. On a terminal it replaces control characters.
