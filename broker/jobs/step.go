@@ -34,8 +34,8 @@ func (w *Workers) step(at key) (more bool, err error) {
 		o.leading = at.group.Leading()
 		return o
 	})
-	if errors.Is(err, group.ErrNoAnswer) { // the group is stalled, and will not report the job again
-		return true, err
+	if errors.Is(err, group.ErrNoAnswer) { // a stalled leader will not report the job again
+		return w.mayLead(at.group), err
 	}
 	if err != nil || !o.can || !o.leading {
 		return false, err // the leader is notified of the job
@@ -73,6 +73,12 @@ func (w *Workers) step(at key) (more bool, err error) {
 	var b queue.Batch
 	b.Add(move)
 	return true, at.group.Carry(w.ctx, &b, o.over(at.queue))
+}
+
+// mayLead reports whether a group is led here, or is too stalled to say.
+func (w *Workers) mayLead(g *group.Group) bool {
+	leading, err := group.AskedCopy(w.ctx, g, func(*queue.Set) bool { return g.Leading() })
+	return leading || errors.Is(err, group.ErrNoAnswer)
 }
 
 // over returns a function that reports whether the job has advanced or stopped running.

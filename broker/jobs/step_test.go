@@ -19,9 +19,11 @@ import (
 type lossy struct {
 	oplog.DirectHost
 	oplog.Log
+	machine oplog.Machine
 }
 
 func (l *lossy) Open(id uint64, members []uint64, m oplog.Machine) (_ oplog.Log, err error) {
+	l.machine = m
 	l.Log, err = l.DirectHost.Open(id, members, m)
 	return l, err
 }
@@ -30,6 +32,11 @@ func (*lossy) Near(oplog.Span) ([]byte, bool) { return nil, false }
 
 // startJob makes a group with a queue of messages that cannot be read, and a job for it that nobody works on.
 func startJob(t *testing.T, messages int) (*topology.Editor, key) {
+	return startJobOn(t, &lossy{}, messages)
+}
+
+func startJobOn(t *testing.T, log *lossy, messages int) (*topology.Editor, key) {
+	log.Clock = func() int64 { return 1 }
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -43,7 +50,7 @@ func startJob(t *testing.T, messages int) (*topology.Editor, key) {
 	q, err := editor.DeclareQueue(t.Context(), topology.QueueDeclaration{VHost: "/", Name: "q"}, topology.Unlimited("anybody"), nil)
 	must(err)
 	hooks := group.Hooks{Catalog: editor.Catalog, FirstSession: 1, Work: func(*group.Group, queue.ID) {}}
-	g, err := group.Open(1, &lossy{DirectHost: oplog.DirectHost{Clock: func() int64 { return 1 }}}, []uint64{1}, group.NewInboxes(1), hooks, zerolog.Nop())
+	g, err := group.Open(1, log, []uint64{1}, group.NewInboxes(1), hooks, zerolog.Nop())
 	must(err)
 	t.Cleanup(func() { must(g.Close()) })
 	at := key{g, queue.ID(q.ID)}
@@ -100,6 +107,26 @@ func TestAJobOutlastsAStalledGroup(t *testing.T) {
 		j, err := group.Asked(t.Context(), at.group, func(s *queue.Set) queue.Job { return s.Jobs(at.queue)[0] })
 		if err != nil || j.State != queue.JobDone {
 			t.Errorf("the job is in state %v: %v", j.State, err)
+		}
+	})
+}
+
+// TestAWorkerEndsWithTheLeadership: a follower keeps each question until it leads again, so that it looks like a stalled leader.
+func TestAWorkerEndsWithTheLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := &lossy{}
+		editor, at := startJobOn(t, log, 0)
+		w := New(&Env{Catalog: editor.Catalog, Clock: func() int64 { return 1 }})
+		defer w.Close()
+		if err := log.Do(func() { log.machine.Lead(false) }); err != nil {
+			t.Fatal(err)
+		}
+		w.Wake(at.group, at.queue)
+		time.Sleep(time.Hour)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if len(w.busy) > 0 {
+			t.Error("the worker still asks")
 		}
 	})
 }
