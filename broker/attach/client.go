@@ -18,6 +18,7 @@ import (
 type Options struct {
 	Group, Node uint64
 	Owner       uint64        // the node that the group lives and dies with; 0: there is none
+	EpochFloor  uint64        // exceeds the epochs of the node's earlier lives, whose answers may still arrive
 	Patience    time.Duration // how long the group may be leaderless before new work is rejected
 	Backlog     int           // how many bytes may wait for the group
 }
@@ -45,7 +46,7 @@ type Client struct {
 
 // NewClient makes a Client without sessions.
 func NewClient(o Options) *Client {
-	c := &Client{Options: o, sessions: map[queue.SessionKey]*session{}}
+	c := &Client{Options: o, epoch: o.EpochFloor, sessions: map[queue.SessionKey]*session{}}
 	c.backlog.init(o.Backlog)
 	return c
 }

@@ -279,7 +279,7 @@ type RouteStatus struct {
 func (l *Links) RouteStatuses() (list []RouteStatus) {
 	ways := *l.ways.Load()
 	for _, id := range slices.Sorted(maps.Keys(ways)) {
-		if s := ways[id].status(); s.Epoch > 0 || s.Sessions > 0 || s.Refuses {
+		if s := ways[id].status(); s.Epoch > l.First || s.Sessions > 0 || s.Refuses {
 			list = append(list, RouteStatus{id, s})
 		}
 	}

@@ -25,7 +25,7 @@ type route struct {
 
 func newRoute(l *Links, id uint64) *route {
 	r := &route{links: l, group: id}
-	o := attach.Options{Group: id, Node: l.Node, Patience: l.Patience, Backlog: l.Backlog}
+	o := attach.Options{Group: id, Node: l.Node, EpochFloor: l.First, Patience: l.Patience, Backlog: l.Backlog}
 	if l.Owner != nil {
 		o.Owner = l.Owner(id)
 	}
