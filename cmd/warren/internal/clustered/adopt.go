@@ -88,20 +88,13 @@ func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 	if !ours {
 		return fmt.Errorf("etcd has metadata under %s, and %s has its own: one of them has to go", n.Prefix, n.Dir)
 	}
-	alone := !Known(n.Dir)
-	if err := keepIdentity(n.Dir, uuid); err != nil {
-		return err
-	}
 	for some := range slices.Chunk(missing, copyPairs) {
 		if err := n.copy(ctx, some); err != nil {
-			if alone { // etcd may never take them, and nobody knows the identity yet
-				err = errors.Join(err, os.Remove(filepath.Join(n.Dir, IdentityFile)))
-			}
 			return err
 		}
 	}
 	n.Logger.Info().Int("pairs", len(missing)).Msg("the metadata was copied to etcd")
-	return nil
+	return keepIdentity(n.Dir, uuid) // last, so that the broker starts alone after a copy that failed or was killed
 }
 
 // copyPairs is how many pairs are copied at a time. etcd times a request out after some seconds, even while it is working on it.

@@ -2,10 +2,12 @@ package clustered
 
 import (
 	"errors"
+	"io"
 	"net"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
@@ -116,4 +118,19 @@ func TestABrokerWhoseMetadataEtcdRefusesStaysAlone(t *testing.T) {
 	if must(t, register()); CheckAlone(n.Dir) == nil {
 		t.Error("a node of a cluster starts alone")
 	}
+}
+
+// TestABrokerStartsAloneUntilItsMetadataAreCopied: it may be killed meanwhile.
+func TestABrokerStartsAloneUntilItsMetadataAreCopied(t *testing.T) {
+	n := starting(t, startEtcd(t), "full", meta.KV{Key: "a", Value: []byte("1"), Revision: 1})
+	alone := errors.New("nothing was copied")
+	n.Logger = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, said string) {
+		if said == "the metadata was copied to etcd" {
+			alone = CheckAlone(n.Dir)
+		}
+	}))
+	uuid, err := n.identify(t.Context())
+	must(t, err)
+	must(t, n.register(t.Context(), uuid))
+	must(t, alone)
 }
