@@ -294,6 +294,9 @@ func (n *Node) control(ctx context.Context) error {
 	n.runs.Go(func() { n.keepMarks(running) })
 	n.runs.Go(func() { n.watchLeases(running) })
 	n.runs.Go(func() { n.chooseMember(running) })
+	if n.AtOnce {
+		n.runs.Go(func() { n.upgrade.finaliseWhenKnown(running) })
+	}
 	if !n.Self.Backend {
 		late := time.AfterFunc(openLeast, func() { n.Logger.Warn().Msg("this frontend starts only once a node that holds queues has joined") })
 		defer late.Stop()
@@ -321,7 +324,7 @@ func (n *Node) applyView(v *membership.View) {
 	})
 	n.current.view(v)
 	n.living.seen(v)
-	n.upgrade.seen(v)
+	n.upgrade.Raised(v.Format)
 }
 
 // arrange tells the broker where groups are.

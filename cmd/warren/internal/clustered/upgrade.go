@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/store/format"
@@ -56,17 +57,28 @@ func (u *upgrade) Finalise(ctx context.Context) error {
 	return nil
 }
 
-// seen handles a new View of the cluster.
-func (u *upgrade) seen(v *membership.View) {
-	u.Raised(v.Format)
-	if u.node.AtOnce && v.Format < format.Newest && len(v.Behind(format.Newest)) == 0 {
-		u.node.runs.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), finaliseTime)
-			defer cancel()
-			if err := u.Finalise(ctx); err != nil {
-				u.node.Logger.Warn().Err(err).Msg("the upgrade is not finalised yet")
-			}
-		})
+// finalisePause is the pause before a failed finalisation is retried.
+const finalisePause = 5 * time.Second
+
+// finaliseWhenKnown finalises the upgrade as soon as all nodes know the newest format. It retries until that succeeds or ctx ends.
+func (u *upgrade) finaliseWhenKnown(ctx context.Context) {
+	known := func(v *membership.View) bool { return len(v.Behind(format.Newest)) == 0 }
+	for {
+		if _, err := u.node.registry.Await(ctx, known); err != nil {
+			return
+		}
+		once, cancel := context.WithTimeout(ctx, finaliseTime)
+		err := u.Finalise(once)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		u.node.Logger.Warn().Err(err).Msg("the upgrade is not finalised yet")
+		select {
+		case <-time.After(finalisePause):
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
