@@ -21,6 +21,7 @@ import (
 //	ca.pem          certificate of the authority
 //	node.pem        this node's certificate, the authority's, and this node's key
 //	joined.json     Joined: what it was told when it joined
+//	joining-CA.json the same, until joined.json is written; CA is from the authority's fingerprint
 //	tokens/ID       tokens that were issued
 //
 // Only the broker's user may read any of it. Each file is written atomically.
@@ -40,6 +41,10 @@ func (d Dir) NodeFile() string { return filepath.Join(string(d), "node.pem") }
 func (d Dir) joinedFile() string { return filepath.Join(string(d), "joined.json") }
 func (d Dir) tokens() string     { return filepath.Join(string(d), "tokens") }
 
+func (d Dir) joiningFile(authority [sha256.Size]byte) string {
+	return filepath.Join(string(d), fmt.Sprintf("joining-%x.json", authority[:8]))
+}
+
 // Joined is what a node learns when it joins.
 type Joined struct {
 	Prefix    string   `json:"prefix"`    // of the cluster's keys in etcd
@@ -47,25 +52,39 @@ type Joined struct {
 	Signers   []string `json:"signers"`   // addresses of nodes that can sign
 }
 
-// Joined reads what the node was told; ErrNone if it did not join.
-func (d Dir) Joined() (j Joined, err error) {
-	data, err := readFile(d.joinedFile())
+// Joined reads what the node was told; ErrNone if it did not join. A node has joined once it has its certificate, even if it was killed
+// before it wrote joined.json: otherwise it would found a second cluster with that certificate.
+func (d Dir) Joined() (Joined, error) {
+	j, err := readJoined(d.joinedFile())
+	if !errors.Is(err, ErrNone) {
+		return j, err
+	}
+	if p, err := readPair(d.NodeFile()); err == nil && len(p.Certificate) == 2 {
+		return readJoined(d.joiningFile(sha256.Sum256(p.Certificate[1])))
+	}
+	return j, err
+}
+
+func readJoined(file string) (j Joined, err error) {
+	data, err := readFile(file)
 	if err != nil {
 		return j, err
 	}
 	if err := json.Unmarshal(data, &j); err != nil {
-		return j, fmt.Errorf("%s: %w", d.joinedFile(), err)
+		return j, fmt.Errorf("%s: %w", file, err)
 	}
 	return j, nil
 }
 
 // Learn stores j for the next start.
-func (d Dir) Learn(j Joined) error {
+func (d Dir) Learn(j Joined) error { return writeJoined(d.joinedFile(), j) }
+
+func writeJoined(file string, j Joined) error {
 	data, err := json.MarshalIndent(j, "", "  ")
 	if err != nil {
 		return err
 	}
-	return WriteFile(d.joinedFile(), append(data, '\n'))
+	return WriteFile(file, append(data, '\n'))
 }
 
 // Holds reports whether the node has a certificate from the authority, for these names, that is not yet due for renewal.

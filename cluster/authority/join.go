@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"time"
 
 	"github.com/warrenmq/warren/cluster/hosts"
@@ -87,7 +88,7 @@ func readMessage(r io.Reader, into any) error {
 // Join gets the directory's node a certificate for names from the signing node at address, and stores it together with the reply's Joined.
 // It does nothing if the node has joined and has a valid one.
 func (d Dir) Join(ctx context.Context, t Token, address string, names Names, now time.Time) error {
-	if _, err := d.Joined(); err == nil && d.Holds(t.fingerprint, names, now) {
+	if _, err := readJoined(d.joinedFile()); err == nil && d.Holds(t.fingerprint, names, now) {
 		return nil
 	}
 	var ca []byte
@@ -163,10 +164,17 @@ func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names 
 	if err := checkIssued(r.Certificate, ca(), key, names); err != nil {
 		return fmt.Errorf("%s answers with a certificate that is of no use: %w", address, err)
 	}
+	joining := d.joiningFile(sha256.Sum256(ca()))
+	if err := writeJoined(joining, r.Joined); err != nil {
+		return err
+	}
 	if err := d.keep(key, r.Certificate, ca()); err != nil {
 		return err
 	}
-	return d.Learn(r.Joined)
+	if err := d.Learn(r.Joined); err != nil {
+		return err
+	}
+	return os.RemoveAll(joining)
 }
 
 // checkIssued checks that a certificate is the one that was requested.

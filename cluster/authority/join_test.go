@@ -1,0 +1,26 @@
+package authority
+
+import (
+	"os"
+	"testing"
+)
+
+// TestAJoinThatEndsAfterTheCertificate leaves no node that would found a second cluster with it, and can be repeated.
+func TestAJoinThatEndsAfterTheCertificate(t *testing.T) {
+	s, d := newSigner(t), newDir(t)
+	if err := os.MkdirAll(d.joinedFile(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Join(t.Context(), s.token(t), s.address, here, s.time()); err == nil {
+		t.Fatal("joined.json has replaced a directory")
+	}
+	if err := os.Remove(d.joinedFile()); err != nil {
+		t.Fatal(err)
+	}
+	if j, err := d.Joined(); err != nil || j.Prefix != "/p/" {
+		t.Errorf("the node does not know its cluster: %v, %v", j, err)
+	}
+	if err := d.Join(t.Context(), s.token(t), s.address, here, s.time()); err != nil || !d.Belongs() {
+		t.Errorf("a second join does not complete the first: %v", err)
+	}
+}
