@@ -163,7 +163,11 @@ func closeFor(refusal *protocol.Error) *protocol.ConnectionClose {
 // finishClose ends a connection that the broker has closed. It releases the connection's resources immediately, and gives the client some
 // time to answer if it has not yet.
 func (r *reader) finishClose(answered bool) error {
-	r.setCloseDeadline(r.patience())
+	patience := r.patience()
+	if r.stopping.Load() { // connection.close may not be sent yet: see beginStop
+		patience = max(patience, stalledTime+time.Second)
+	}
+	r.setCloseDeadline(patience)
 	r.orderAfterPublishes(func(w *writer) { w.teardown(nil) })
 	r.postOrders()
 	if !answered && !r.awaitCloseOk() {

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/topology"
@@ -142,6 +143,25 @@ func TestAGetThatCannotBeAnsweredSettlesNothing(t *testing.T) {
 		n.lift()
 		synctest.Wait()
 		if given, ready := p.messagesUntilEnd(), n.ready("q"); given+ready != 1 {
+			t.Errorf("%d messages were given and %d are left", given, ready)
+		}
+	})
+}
+
+// TestAShortHeartbeatDoesNotCutAStopShort: the client cannot answer connection.close while that still waits for the disk.
+func TestAShortHeartbeatDoesNotCutAStopShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(1)
+		p.fill("q", 1)
+		n.hold()
+		p.send(1, &protocol.BasicGet{Queue: "q", NoAck: true})
+		synctest.Wait()
+		n.env.Registry.CloseAll(protocol.Errorf(protocol.CodeConnectionForced, "maintenance"))
+		time.AfterFunc(stalledTime/2, func() { n.lift() })
+		given := p.messagesUntilEnd()
+		time.Sleep(stalledTime)
+		if ready := n.ready("q"); given+ready != 1 {
 			t.Errorf("%d messages were given and %d are left", given, ready)
 		}
 	})
