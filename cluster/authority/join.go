@@ -91,6 +91,11 @@ func (d Dir) Join(ctx context.Context, t Token, address string, names Names, now
 	if _, err := readJoined(d.joinedFile()); err == nil && d.Holds(t.fingerprint, names, now) {
 		return nil
 	}
+	return d.join(ctx, t, address, names, now, nil)
+}
+
+// join gets a certificate by a token. shared is the authority with its key, if the node is to sign.
+func (d Dir) join(ctx context.Context, t Token, address string, names Names, now time.Time, shared []byte) error {
 	var ca []byte
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{JoinProtocol},
@@ -100,7 +105,7 @@ func (d Dir) Join(ctx context.Context, t Token, address string, names Names, now
 			return err
 		},
 	}
-	return d.ask(ctx, address, config, names, &question{Number: t.number[:], Secret: t.secret[:]}, func() []byte { return ca })
+	return d.ask(ctx, address, config, names, &question{Number: t.number[:], Secret: t.secret[:]}, func() []byte { return ca }, shared)
 }
 
 // verify finds the token's authority in a chain, and checks that it has issued the first certificate.
@@ -126,7 +131,7 @@ func (d Dir) Renew(ctx context.Context, i *Identity, address string) error {
 	config := i.TLS()
 	config.NextProtos = []string{RenewProtocol}
 	names := Names{DNS: mine.Leaf.DNSNames, IP: mine.Leaf.IPAddresses}
-	return d.ask(ctx, address, config, names, &question{}, func() []byte { return mine.Certificate[1] })
+	return d.ask(ctx, address, config, names, &question{}, func() []byte { return mine.Certificate[1] }, nil)
 }
 
 // SignedAt reports whether the node at an address renews certificates. The trial certificate is discarded.
@@ -155,8 +160,9 @@ func request(ctx context.Context, address string, config *tls.Config, names Name
 // as returns q, whatever the connection.
 func (q *question) as(*tls.Conn) (*question, error) { return q, nil }
 
-// ask gets a key and its certificate, and stores both.
-func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names Names, q *question, ca func() []byte) error {
+// ask gets a key and its certificate, and stores both. shared, if any, is stored before joined.json: a node that has that file does not
+// ask again.
+func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names Names, q *question, ca func() []byte, shared []byte) error {
 	key, r, err := request(ctx, address, config, names, q)
 	if err != nil {
 		return err
@@ -170,6 +176,11 @@ func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names 
 	}
 	if err := d.keep(key, r.Certificate, ca()); err != nil {
 		return err
+	}
+	if shared != nil {
+		if err := WriteFile(d.authorityFile(), shared); err != nil {
+			return err
+		}
 	}
 	if err := d.Learn(r.Joined); err != nil {
 		return err

@@ -24,3 +24,30 @@ func TestAJoinThatEndsAfterTheCertificate(t *testing.T) {
 		t.Errorf("a second join does not complete the first: %v", err)
 	}
 }
+
+// TestAnEntryThatEndsBeforeTheKey does not count, so that peer discovery and join_cluster repeat it.
+func TestAnEntryThatEndsBeforeTheKey(t *testing.T) {
+	s, d := newSigner(t), newDir(t)
+	s.mu.Lock()
+	s.Shares = true
+	s.mu.Unlock()
+	withCookie(s, testCookie)
+	if err := os.MkdirAll(d.authorityFile(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Enter(t.Context(), testCookie, s.address, here, s.time()); err == nil {
+		t.Fatal("authority.pem has replaced a directory")
+	}
+	if err := os.Remove(d.authorityFile()); err != nil {
+		t.Fatal(err)
+	}
+	if d.Belongs() {
+		t.Error("the node belongs to the cluster without the key")
+	}
+	if err := d.Enter(t.Context(), testCookie, s.address, here, s.time()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.Signer(); err != nil {
+		t.Error(err)
+	}
+}

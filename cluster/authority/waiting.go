@@ -38,7 +38,7 @@ func (c Cookie) Meet(ctx context.Context, address string) (*Waiting, error) {
 }
 
 // Enter joins the cluster of the node at an address by the cookie. If that cluster shares its authority's key, this node can sign
-// afterwards. The key is stored last, because a key and a certificate without joined.json mark a node that has founded a cluster.
+// afterwards.
 func (d Dir) Enter(ctx context.Context, cookie Cookie, address string, names Names, now time.Time) error {
 	r, signer, err := cookie.findSigner(ctx, address, "", question{Signs: true})
 	if err != nil {
@@ -48,10 +48,7 @@ func (d Dir) Enter(ctx context.Context, cookie Cookie, address string, names Nam
 	if err != nil {
 		return err
 	}
-	if err := d.Join(ctx, t, signer, names, now); err != nil || r.Authority == nil {
-		return err
-	}
-	return WriteFile(d.authorityFile(), r.Authority)
+	return d.join(ctx, t, signer, names, now, r.Authority)
 }
 
 // Belongs reports whether the node has founded or joined a cluster. The leftovers of a crash during either do not count; an unreadable file
