@@ -125,7 +125,8 @@ func (p *program) becomeFirst(ctx context.Context, o order) (string, error) {
 		return "", nil
 	}
 	if _, err := clusterDir(p.values).Joined(); !errors.Is(err, authority.ErrNone) {
-		return "", fmt.Errorf("%s has the certificate of another cluster in %s", name, clusterDir(p.values))
+		return "", fmt.Errorf("%s has the certificate of another cluster in %s: repeat its rabbitmqctl join_cluster if that was interrupted, "+
+			"or move that directory away", name, clusterDir(p.values))
 	}
 	if err := errors.Join(p.readSettings(), p.running.checkDurable(ctx)); err != nil {
 		return "", err
