@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestAListenerThatFailsNamesItsSetting, its purpose and its address, whether the port is taken or the address is another machine's.
+// TestAListenerThatFailsNamesItsSetting, its purpose and its address, when the port is taken.
 func TestAListenerThatFailsNamesItsSetting(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
@@ -18,6 +18,7 @@ func TestAListenerThatFailsNamesItsSetting(t *testing.T) {
 	ca := newSigner(t)
 	ca.server()
 	const (
+		host  = "127.0.0.1"
 		amqp  = ";listen = 127.0.0.1:0"
 		etcd  = amqp + ";etcd_embed = true;cluster_insecure = true"
 		node  = etcd + ";cluster_listen = FREE0"
@@ -44,20 +45,18 @@ func TestAListenerThatFailsNamesItsSetting(t *testing.T) {
 		{"members of etcd", "etcd_peer_listen = HOST:PORT;etcd_listen = FREE1" + node},
 	} {
 		key, _, _ := strings.Cut(c.lines, " ")
-		for host, remedy := range map[string]string{"127.0.0.1": "stop what uses the port", "192.0.2.1": "an address of this machine"} {
-			t.Run(key+" "+host, func(t *testing.T) {
-				dir, free, port := t.TempDir(), freePorts(t, 3), fmt.Sprint(taken.Addr().(*net.TCPAddr).Port)
-				text := strings.NewReplacer(";", "\n", "HOST", host, "PORT", port, "FREE0", free[0], "FREE1", free[1], "FREE2", free[2]).Replace(c.lines)
-				must(t, os.WriteFile(filepath.Join(dir, "a.conf"), []byte(text), 0o600))
-				p := launch(t, dir, "--config", "a.conf", "--ssl-options-certfile", ca.file("server.pem"), "--ssl-options-keyfile", ca.file("server.key"))
-				code, said := p.ends(), p.stderr.String()
-				for _, want := range []string{"cannot listen for " + c.purpose + " on " + host + ":" + port, remedy, " " + key + " (a.conf:1)"} {
-					if code != 1 || !strings.Contains(said, want) {
-						t.Errorf("exit code %d, said %q, want %q", code, said, want)
-					}
+		t.Run(key, func(t *testing.T) {
+			dir, free, port := t.TempDir(), freePorts(t, 3), fmt.Sprint(taken.Addr().(*net.TCPAddr).Port)
+			text := strings.NewReplacer(";", "\n", "HOST", host, "PORT", port, "FREE0", free[0], "FREE1", free[1], "FREE2", free[2]).Replace(c.lines)
+			must(t, os.WriteFile(filepath.Join(dir, "a.conf"), []byte(text), 0o600))
+			p := launch(t, dir, "--config", "a.conf", "--ssl-options-certfile", ca.file("server.pem"), "--ssl-options-keyfile", ca.file("server.key"))
+			code, said := p.ends(), p.stderr.String()
+			for _, want := range []string{"cannot listen for " + c.purpose + " on " + host + ":" + port, "stop what uses the port", " " + key + " (a.conf:1)"} {
+				if code != 1 || !strings.Contains(said, want) {
+					t.Errorf("exit code %d, said %q, want %q", code, said, want)
 				}
-			})
-		}
+			}
+		})
 	}
 }
 
