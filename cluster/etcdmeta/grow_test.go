@@ -15,9 +15,7 @@ func TestAMemberIsRemovedRightAfterTheStart(t *testing.T) {
 	var options [3]EmbedOptions
 	var members []string
 	for i := range options {
-		options[i] = EmbedOptions{
-			Name: fmt.Sprint("n", i), Dir: t.TempDir(), ClientURL: "http://" + freeAddress(t), PeerURL: "http://" + freeAddress(t), Logger: zerolog.Nop(),
-		}
+		options[i] = memberOptions(t, fmt.Sprint("n", i))
 		members = append(members, options[i].Name+"="+options[i].PeerURL)
 	}
 	var starts sync.WaitGroup
@@ -44,4 +42,44 @@ func TestAMemberIsRemovedRightAfterTheStart(t *testing.T) {
 	if list, err := client.MemberList(t.Context(), clientv3.WithSerializable()); err != nil || len(list.Members) != 2 {
 		t.Errorf("the members are %v: %v", list, err)
 	}
+}
+
+// TestAJoinIsRepeatedAfterTheOthersWereAway between Grow and Embed.
+func TestAJoinIsRepeatedAfterTheOthersWereAway(t *testing.T) {
+	founder, joiner := memberOptions(t, "founder"), memberOptions(t, "joiner")
+	start := func(o EmbedOptions) *Embedded {
+		t.Helper()
+		running, err := Embed(t.Context(), o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return running
+	}
+	first := start(founder)
+	client, err := Dial(clientv3.Config{Endpoints: []string{founder.ClientURL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := joiner.Grow(t.Context(), client); err != nil {
+		t.Fatal(err)
+	}
+	first.Close()
+	if _, err := Embed(t.Context(), joiner); !Away(err) {
+		t.Fatalf("the join is given up: %v", err)
+	}
+	defer start(founder).Close()
+	if err := joiner.Grow(t.Context(), client); err != nil {
+		t.Fatal(err)
+	}
+	second := start(joiner)
+	defer second.Close()
+	if others := second.Others(); len(others) != 1 || others[0] != founder.ClientURL {
+		t.Errorf("the other voters are %v", others)
+	}
+}
+
+func memberOptions(t *testing.T, name string) EmbedOptions {
+	t.Helper()
+	return EmbedOptions{Name: name, Dir: t.TempDir(), ClientURL: "http://" + freeAddress(t), PeerURL: "http://" + freeAddress(t), Logger: zerolog.Nop()}
 }

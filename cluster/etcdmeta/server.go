@@ -49,7 +49,11 @@ type Embedded struct {
 	runs   sync.WaitGroup
 }
 
-// Embed starts a member, and waits until it serves, which needs a majority of the members.
+// joinRaces begin the errors of a new member if the others have stopped or changed since Grow. etcd has no types for them.
+var joinRaces = []string{"cannot fetch cluster info from peer urls", "error validating peerURLs"}
+
+// Embed starts a member, and waits until it serves, which needs a majority of the members. If it fails with an error for which Away is
+// true, Grow and Embed may be called again.
 func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	config, err := o.config()
 	if err == nil {
@@ -70,6 +74,9 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	server, err := embed.StartEtcd(config)
 	if err != nil {
 		peers.close()
+		if o.Joining && slices.ContainsFunc(joinRaces, func(text string) bool { return strings.HasPrefix(err.Error(), text) }) {
+			err = unavailable(err)
+		}
 		return nil, fmt.Errorf("starting the embedded etcd: %w", err)
 	}
 	peers.serve(server)

@@ -20,7 +20,7 @@ const membersPart = "cluster/"
 
 // openEtcd connects to the metadata, in this process or elsewhere.
 func (n *Node) openEtcd(ctx context.Context) (err error) {
-	if err := n.embed(ctx); err != nil {
+	if err := n.retryEtcd(ctx, func() error { return n.embed(ctx) }); err != nil {
 		return err
 	}
 	endpoints := n.Endpoints
