@@ -21,6 +21,7 @@ type client struct {
 	base      string // such as http://127.0.0.1:15672
 	user      *url.Userinfo
 	local     bool // over the socket, where no credentials are needed
+	typed     bool // base comes from the user, and may have a wrong port or path
 	http      http.Client
 	nodeName  string
 	relayTo   string // the target node, if requests are relayed to it
@@ -59,7 +60,8 @@ func newClient(address string, timeout time.Duration) (*client, error) {
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errAddress
 	}
-	cl := &client{base: u.Scheme + "://" + u.Host + strings.TrimSuffix(u.Path, "/"), user: u.User, http: http.Client{Timeout: timeout, CheckRedirect: sameRequest}}
+	cl := &client{base: u.Scheme + "://" + u.Host + strings.TrimSuffix(u.Path, "/"), typed: true, user: u.User}
+	cl.http = http.Client{Timeout: timeout, CheckRedirect: sameRequest}
 	if cl.user == nil && u.Query().Get("certfile") == "" { // otherwise the certificate names the user
 		cl.user = url.UserPassword("guest", "guest")
 	}
@@ -214,7 +216,22 @@ func (cl *client) send(method, path string, body io.Reader, headers ...string) (
 	if err != nil {
 		return nil, cl.unreachable(err)
 	}
+	if answer.StatusCode == http.StatusNotFound && cl.typed {
+		if err := cl.checkBase(); err != nil {
+			return nil, err
+		}
+	}
 	return nil, refused(answer.StatusCode, text)
+}
+
+// checkBase fails if the API is not at the client's address. Commands would take its 404 for an empty list, or for an object that is already deleted.
+func (cl *client) checkBase() error {
+	probe := *cl
+	probe.typed, probe.relayTo = false, ""
+	if status(probe.get(api("whoami"), nil)) != http.StatusNotFound {
+		return nil
+	}
+	return cl.unreachable(errors.New("the management API is not there. Check the port, usually 15672; the only path to give is management.path_prefix, without /api"))
 }
 
 func refused(code int, text []byte) error {

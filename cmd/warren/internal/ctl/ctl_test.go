@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// api answers requests by "METHOD path" and notes them; what it does not know is 404.
+// api answers requests by "METHOD path" and notes them; what it does not know is 404, except for whoami, which every broker has.
 type fakeAPI struct {
 	t       *testing.T
 	answers map[string]string // a number in front is the status
@@ -27,8 +27,11 @@ func newFake(t *testing.T, answers map[string]string) *fakeAPI {
 			t.Error(err)
 		}
 		key := r.Method + " " + r.URL.RequestURI()
-		f.asked, f.bodies = append(f.asked, key), append(f.bodies, string(body))
 		answer, known := f.answers[key]
+		if !known && key == "GET /api/whoami" {
+			return
+		}
+		f.asked, f.bodies = append(f.asked, key), append(f.bodies, string(body))
 		status, text := 200, answer
 		if !known {
 			status, text = 404, `{"error":"Object Not Found","reason":"Not Found"}`
@@ -375,6 +378,21 @@ func TestLocalQueuesAreThoseThatTheNodeLeads(t *testing.T) {
 	for args, want := range map[string]string{"list_queues --local": "1\n3\n", "list_queues --local --online": "1\n", "list_unresponsive_queues --local": "3\n"} {
 		if got := mustRun(t, f, "-s "+args+" name"); got != want {
 			t.Errorf("%s: %q", args, got)
+		}
+	}
+}
+
+// TestAnAddressWithoutTheAPI answers 404 to everything: that is neither an empty list nor a deletion.
+func TestAnAddressWithoutTheAPI(t *testing.T) {
+	f := newFake(t, nil)
+	f.server.URL += "/api"
+	for _, line := range []string{
+		"rabbitmqctl list_queues", "rabbitmqctl delete_user u", "rabbitmqctl clear_policy p", "rabbitmqctl delete_queue q", "rabbitmqctl clear_permissions u",
+		"rabbitmqadmin list queues", "rabbitmqadmin delete queue --name q --idempotently",
+	} {
+		words := strings.Fields(line)
+		if stdout, stderr, code := f.run(words[0], words[1:]...); code == 0 || !strings.Contains(stderr, "the management API is not there") {
+			t.Errorf("%s: exit code %d\n%s%s", line, code, stdout, stderr)
 		}
 	}
 }
