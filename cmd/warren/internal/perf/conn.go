@@ -3,9 +3,7 @@ package perf
 import (
 	"cmp"
 	"crypto/tls"
-	"fmt"
 	"net"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +11,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/broker/client"
+	"github.com/warrenmq/warren/cmd/warren/internal/amqpurl"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/pemfile"
 )
@@ -32,25 +31,16 @@ const channel = client.Channel
 // dialTime is the timeout for connecting to a broker.
 const dialTime = 10 * time.Second
 
-// redacted returns a URI without its password.
-func redacted(uri string) string {
-	u, err := url.Parse(uri)
-	if err != nil {
-		return "the URI"
-	}
-	return u.Redacted()
-}
-
 // dial opens connection number i, using the brokers in turn, and calls begin to set it up before the load.
 func (o *options) dial(i int, begin func(*client.Conn) error) (*conn, error) {
 	uri := o.uris[i%len(o.uris)]
 	u, err := amqp.ParseURI(uri)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", redacted(uri), err)
+		return nil, amqpurl.Failed(uri, err)
 	}
 	socket, err := reach(&u)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", redacted(uri), err)
+		return nil, amqpurl.Failed(uri, err)
 	}
 	mechanism, response := "PLAIN", "\x00"+u.Username+"\x00"+u.Password
 	if len(u.AuthMechanism) > 0 && strings.EqualFold(u.AuthMechanism[0], "EXTERNAL") {
@@ -58,7 +48,7 @@ func (o *options) dial(i int, begin func(*client.Conn) error) (*conn, error) {
 	}
 	opened, err := client.Open(socket, mechanism, response, u.Vhost)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", redacted(uri), err)
+		return nil, amqpurl.Failed(uri, err)
 	}
 	if err := begin(opened); err != nil {
 		opened.Close()

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/warrenmq/warren/cmd/warren/internal/amqpurl"
 )
 
 // options are the parsed flags.
@@ -167,8 +168,8 @@ func (o *options) check() (err error) {
 		return fmt.Errorf("unexpected argument %q; see warren perf --help", o.flags.Arg(0))
 	}
 	for _, uri := range o.uris {
-		if _, err := url.Parse(uri); err != nil { // the error would quote the password
-			return errors.New("--uri: this is no URI; characters such as %, / and # in a password have to be percent-encoded")
+		if err := amqpurl.Check(uri); err != nil {
+			return fmt.Errorf("--uri: %w", err)
 		}
 	}
 	for _, f := range o.flag {

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/cmd/warren/internal/amqpurl"
 )
 
 // plan says which queues the load has.
@@ -122,9 +124,9 @@ func (t *test) clean() error {
 
 // administer calls do with a channel on a connection of its own.
 func (t *test) administer(do func(ch *amqp.Channel) error) error {
-	conn, err := amqp.Dial(t.uris[0])
+	conn, err := amqpurl.Dial(t.uris[0], "warren perf")
 	if err != nil {
-		return fmt.Errorf("%s: %w", redacted(t.uris[0]), err)
+		return err
 	}
 	ch, err := conn.Channel()
 	if err == nil {

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/warrenmq/warren/cmd/warren/internal/amqpurl"
 )
 
 // interval is what happened between two lines.
@@ -100,7 +102,7 @@ func (t *test) watch(out io.Writer, done <-chan struct{}) {
 func (t *test) command() (words []string) {
 	for _, word := range os.Args {
 		for _, uri := range t.uris {
-			word = strings.ReplaceAll(word, uri, redacted(uri))
+			word = strings.ReplaceAll(word, uri, amqpurl.Redacted(uri))
 		}
 		words = append(words, word)
 	}

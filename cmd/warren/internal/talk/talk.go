@@ -5,7 +5,6 @@ package talk
 import (
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"strings"
 	"sync"
@@ -13,6 +12,8 @@ import (
 	"github.com/mattn/go-isatty"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/spf13/pflag"
+
+	"github.com/warrenmq/warren/cmd/warren/internal/amqpurl"
 )
 
 // defaultURL is a broker on this machine, with the default user.
@@ -55,13 +56,9 @@ type session struct {
 }
 
 func (o *options) dial() (*session, error) {
-	at, err := url.Parse(o.url)
-	if err != nil { // the error would quote the password
-		return nil, errors.New("--url: this is no URL; characters such as %, / and # in a password have to be percent-encoded")
-	}
-	conn, err := amqp.DialConfig(o.url, amqp.Config{Properties: amqp.Table{"connection_name": "warren " + o.Name()}})
+	conn, err := amqpurl.Dial(o.url, "warren "+o.Name())
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", at.Redacted(), err)
+		return nil, err
 	}
 	s := &session{Connection: conn}
 	if err := s.openChannel(); err != nil {
