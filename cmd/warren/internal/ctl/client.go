@@ -208,10 +208,25 @@ func (cl *client) send(method, path string, body io.Reader, headers ...string) (
 	if err != nil {
 		return nil, cl.unreachable(err)
 	}
-	if answer.StatusCode/100 == 2 {
+	return cl.bodyOf(answer)
+}
+
+// Errors for an address at which something other than the API answers.
+var (
+	errNoAPI   = errors.New("the management API is not there. Check the port, usually 15672; the only path to give is management.path_prefix, without /api")
+	errWebPage = errors.New("a web page answers in place of the management API. Check the address, and any proxy that asks for its own login")
+)
+
+// bodyOf returns the body of a successful response of the API. It closes any other.
+func (cl *client) bodyOf(answer *http.Response) (io.ReadCloser, error) {
+	page := answer.StatusCode == http.StatusOK && answer.ContentLength != 0 && strings.HasPrefix(answer.Header.Get("Content-Type"), "text/html")
+	if answer.StatusCode/100 == 2 && !page {
 		return answer.Body, nil
 	}
 	defer answer.Body.Close()
+	if page {
+		return nil, cl.unreachable(errWebPage)
+	}
 	text, err := io.ReadAll(io.LimitReader(answer.Body, bodyMax))
 	if err != nil {
 		return nil, cl.unreachable(err)
@@ -228,10 +243,17 @@ func (cl *client) send(method, path string, body io.Reader, headers ...string) (
 func (cl *client) checkBase() error {
 	probe := *cl
 	probe.typed, probe.relayTo = false, ""
-	if status(probe.get(api("whoami"), nil)) != http.StatusNotFound {
+	err := probe.get(api("whoami"), nil)
+	if unauthorised(err) { // so it is there
 		return nil
 	}
-	return cl.unreachable(errors.New("the management API is not there. Check the port, usually 15672; the only path to give is management.path_prefix, without /api"))
+	return ifMissing(err, cl.unreachable(errNoAPI))
+}
+
+// unauthorised reports whether a request was answered with 401.
+func unauthorised(err error) bool {
+	f, is := errors.AsType[*failure](err)
+	return is && f.code == exitData
 }
 
 func refused(code int, text []byte) error {

@@ -396,3 +396,23 @@ func TestAnAddressWithoutTheAPI(t *testing.T) {
 		}
 	}
 }
+
+// TestAWebPageIsNoSuccess, such as the login form of a proxy.
+func TestAWebPageIsNoSuccess(t *testing.T) {
+	const page = "<html>Sign in</html>"
+	f := newFake(t, map[string]string{"GET /api/definitions": page, "GET /api/whoami": page, "DELETE /api/users/u": page})
+	for _, line := range []string{"export_definitions -", "authenticate_user u wrong", "delete_user u"} {
+		if stdout, stderr, code := f.run("rabbitmqctl", strings.Fields(line)...); code == 0 || strings.Contains(stdout, page) || !strings.Contains(stderr, "a web page answers") {
+			t.Errorf("%s: exit code %d\n%s%s", line, code, stdout, stderr)
+		}
+	}
+}
+
+func TestTraceOffSucceedsWithoutAChangeOnlyForAMissingVHost(t *testing.T) {
+	for answer, succeeds := range map[string]bool{"404 {}": true, "401 {}": false, "503 {}": false} {
+		f := newFake(t, map[string]string{"GET /api/overview": "{}", "GET /api/vhosts/%2F": answer})
+		if stdout, stderr, code := f.run("rabbitmqctl", "trace_off"); (code == 0) != succeeds {
+			t.Errorf("%s: exit code %d\n%s%s", answer, code, stdout, stderr)
+		}
+	}
+}

@@ -207,7 +207,7 @@ func (c *call) isValid(user, password string) (bool, error) {
 	if err == nil || strings.Contains(err.Error(), "Not management user") || strings.Contains(err.Error(), "via localhost") {
 		return true, nil
 	}
-	if f, is := errors.AsType[*failure](err); is && f.code == exitData {
+	if unauthorised(err) {
 		return false, nil
 	}
 	return false, err

@@ -131,11 +131,10 @@ func vhostKeyStatus(c *call) (output, error) {
 }
 
 func (c *call) trace(on bool, done string) (output, error) {
-	if err := c.vhostExists(c.host()); err != nil {
-		if !on && c.client.get(api("overview"), nil) == nil {
-			return message(done, c.host()), nil // a missing vhost is not traced
-		}
-		return output{}, err
+	if err := c.client.get(api("vhosts", c.host()), nil); !on && status(err) == http.StatusNotFound {
+		return message(done, c.host()), nil // a missing vhost is not traced
+	} else if err != nil {
+		return output{}, ifMissing(err, unknownVHost(c.host()))
 	}
 	return message(done, c.host()), c.changeVHost(c.host(), object{"tracing": on})
 }
