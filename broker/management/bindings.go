@@ -211,5 +211,5 @@ func (q *request) unbind(e *topology.Edge) (*api.Answer, error) {
 	if err := q.Editor.WaitUntilRouted(q.Context(), q.Catalog.Passing(w)); err != nil {
 		return nil, err
 	}
-	return api.Done(q.Editor.Unbind(q.Context(), w, q.Principal, nil))
+	return api.Done(q.Act(func(by topology.Actor) error { return q.Editor.Unbind(q.Context(), w, by, nil) }))
 }

@@ -99,5 +99,7 @@ func (q *request) deleteExchange(x *topology.Exchange) (*api.Answer, error) {
 	if err := q.Editor.WaitUntilRouted(q.Context(), q.Catalog.PassingExchange(x.VHost, x.Name, ifUnused)); err != nil {
 		return nil, err
 	}
-	return api.Done(q.Editor.DeleteExchange(q.Context(), x.VHost, x.Name, ifUnused, q.Principal, nil))
+	return api.Done(q.Act(func(by topology.Actor) error {
+		return q.Editor.DeleteExchange(q.Context(), x.VHost, x.Name, ifUnused, by, nil)
+	}))
 }
