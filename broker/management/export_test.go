@@ -1,13 +1,18 @@
 package management
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -123,6 +128,51 @@ func TestAnExportPassesOverWhatHasLeftTheQueue(t *testing.T) {
 	} {
 		if r := exportWith(t, c.fault); r.status != c.status {
 			t.Errorf("%s: %d, want %d", name, r.status, c.status)
+		}
+	}
+}
+
+// interrupted is a response that calls a function before each write.
+type interrupted struct {
+	http.ResponseWriter
+	before func()
+}
+
+func (i interrupted) Write(b []byte) (int, error) {
+	i.before()
+	return i.ResponseWriter.Write(b)
+}
+
+// TestAnExportEndsWithItsUsersPermission, and its client sees that it is incomplete.
+func TestAnExportEndsWithItsUsersPermission(t *testing.T) {
+	const messages = 6 // more than one part
+	w := crowd(t)
+	w.do(201, "PUT", "/queues/mine/q", "")
+	publisher := w.client("guest", "mine")
+	for range messages {
+		_, err := publisher.Publish("", "q", protocol.Properties{0, 0}, []byte(strings.Repeat("x", 1<<20)))
+		w.must(err)
+	}
+	for _, c := range []struct {
+		user, method, path, body string
+		whole                    bool
+	}{
+		{"management", "DELETE", "/users/none", "", true},
+		{"management", "DELETE", "/users/management", "", false},
+		{"monitoring", "PUT", "/permissions/mine/monitoring", `{"configure":"","write":"","read":""}`, false},
+		{"policymaker", "PUT", "/vhost-limits/mine/max-connections", `{"value":0}`, false},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+			r.SetBasicAuth(c.user, c.user)
+			w.ServeHTTP(interrupted{out, sync.OnceFunc(func() { w.as("guest", c.method, c.path, c.body) })}, r)
+		}))
+		answer, err := server.Client().Get(server.URL + "/api/queues/mine/q/messages/export")
+		w.must(err)
+		text, err := io.ReadAll(answer.Body)
+		_ = answer.Body.Close()
+		server.Close()
+		if lines := strings.Count(string(text), "\n"); (lines == messages) != c.whole || (err == nil) != c.whole {
+			t.Errorf("after %s %s: %d messages, %v", c.method, c.path, lines, err)
 		}
 	}
 }

@@ -61,6 +61,10 @@ func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 	q.record("queue.export", one, asked.Match)
 	era := q.Nodes.Era(one.Group)
 	body := &exportBody{more: func(ctx context.Context) (part exportPart, err error) {
+		q.Catalog = q.Editor.Catalog() // an export may last for hours
+		if err := q.mayTake(one); err != nil {
+			return part, err
+		}
 		if part, err = cluster.AtFollower(ctx, q.askExport, one.Group, asked); q.Nodes.Era(one.Group) != era {
 			return part, errNewEra
 		} else if err == nil {
