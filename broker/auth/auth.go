@@ -62,6 +62,7 @@ type Authority struct {
 	algorithm    atomic.Pointer[string]
 	loopbackOnly atomic.Pointer[[]string]
 	forgotten    atomic.Pointer[time.Time] // grants requested before this are stale
+	forgets      atomic.Uint64             // calls of Forget
 	outage       atomic.Pointer[outage]
 	cache        cache
 	throttle     throttle

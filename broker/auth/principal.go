@@ -154,7 +154,7 @@ func (p Principal) Turn() uint64 {
 	}
 	turn := p.rights.changes.Load()
 	if !p.rights.may.Load().AtOnce {
-		turn += p.rights.turn(time.Now())
+		turn += p.rights.turn(time.Now()) + p.rights.authority.forgets.Load()
 	}
 	return turn
 }

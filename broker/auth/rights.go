@@ -149,6 +149,7 @@ func (a *Authority) Forget() {
 		}
 	}
 	a.forgotten.Store(new(time.Now()))
+	a.forgets.Add(1)
 }
 
 // recheck asks again about a grant. A denial revokes it; without an answer it stays.

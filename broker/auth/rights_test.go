@@ -151,3 +151,17 @@ func TestAnOutageIsReportedForAMinute(t *testing.T) {
 		}
 	})
 }
+
+// TestAPublisherIsCheckedAgainOnceTheCachesAreCleared. Like a session, it checks only when the turn changes.
+func TestAPublisherIsCheckedAgainOnceTheCachesAreCleared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGranting(t, 50*time.Millisecond)
+		g.use("q")
+		for round := range 2 {
+			turn := g.user.Turn()
+			if g.Forget(); g.user.Turn() == turn {
+				t.Errorf("round %d: the publisher goes on unchecked", round)
+			}
+		}
+	})
+}
