@@ -161,5 +161,6 @@ func (s *Service) read(path, text string) (tags []string, err error) {
 	case len(words) > 0 && strings.EqualFold(words[0], "deny"):
 		return nil, auth.ErrRefused
 	}
+	text, _, _ = strings.Cut(text, "password") // it may quote the request
 	return nil, fmt.Errorf("%s answers neither allow nor deny, but %.40q", path, text)
 }

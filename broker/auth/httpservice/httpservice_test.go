@@ -68,3 +68,13 @@ func TestStatus403IsARefusal(t *testing.T) {
 		}
 	}
 }
+
+// TestAnAnswerThatQuotesTheRequestIsNotShown: it has the password.
+func TestAnAnswerThatQuotesTheRequestIsNotShown(t *testing.T) {
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) }))
+	defer service.Close()
+	_, err := New(Config{User: service.URL, Post: true}).Login(t.Context(), &auth.Credentials{User: "u", Password: "canary"})
+	if err == nil || strings.Contains(err.Error(), "canary") {
+		t.Error(err)
+	}
+}
