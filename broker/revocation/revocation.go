@@ -201,6 +201,9 @@ func readDirectory(dir string, before files) (files, error) {
 		if err == nil {
 			found[path], err = parse(path, text)
 		}
+		if errors.Is(err, errEmpty) && before[path] == nil { // such as the authority's certificate
+			continue
+		}
 		if err != nil {
 			found[path], failed = before[path], err
 		}
@@ -208,7 +211,9 @@ func readDirectory(dir string, before files) (files, error) {
 	return found, failed
 }
 
-// parse reads a list in DER, or any number of them in PEM.
+var errEmpty = errors.New("it holds no list of revoked certificates")
+
+// parse reads a list in DER, or one or more in PEM.
 func parse(from string, text []byte) (lists []*x509.RevocationList, err error) {
 	block, rest := &pem.Block{Type: "X509 CRL", Bytes: text}, []byte(nil)
 	if bytes.Contains(text, []byte("-----BEGIN")) {
@@ -226,6 +231,9 @@ func parse(from string, text []byte) (lists []*x509.RevocationList, err error) {
 			return nil, fmt.Errorf("%s: %w", from, err)
 		}
 		lists = append(lists, list)
+	}
+	if lists == nil {
+		return nil, fmt.Errorf("%s: %w", from, errEmpty)
 	}
 	return lists, nil
 }

@@ -192,3 +192,18 @@ func TestClientsThatComeTogetherShareARequest(t *testing.T) {
 		t.Errorf("%d requests", requests.Load())
 	}
 }
+
+// TestAListHoldsWhileItsSourceHasOnlyACertificate, as a file of both has while it is written.
+func TestAListHoldsWhileItsSourceHasOnlyACertificate(t *testing.T) {
+	i := newIssuer(t)
+	i.serve(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, filepath.Join(i.dir, "list")) })
+	for _, c := range []*Checker{{Directories: []string{i.dir}, BestEffort: true}, {Fetch: true, BestEffort: true}, {Fetch: true}} {
+		for _, written := range [][]byte{i.list(24 * time.Hour), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: i.certificate.Raw})} {
+			i.write(written)
+			if got := i.verdicts(c); got != "in revoked" {
+				t.Errorf("fetched %v, best effort %v: %s", c.Fetch, c.BestEffort, got)
+			}
+			age(c)
+		}
+	}
+}
