@@ -47,22 +47,27 @@ func (s *Server) List(ctx context.Context, before map[string]*x509.Certificate, 
 		return nil, err
 	}
 	var answer struct {
-		Certificates []struct{ ID, Path string }
+		Certificates []struct {
+			ID   json.RawMessage
+			Path string
+		}
 	}
 	if err := json.Unmarshal(text, &answer); err != nil {
 		return nil, fmt.Errorf("the list is none: %w", err)
 	}
 	list, whole := map[string]*x509.Certificate{}, true
 	for _, c := range answer.Certificates {
-		certificate := before[c.ID]
+		id := string(c.ID)
+		_ = json.Unmarshal(c.ID, &id) // a number stays as it is written
+		certificate := before[id]
 		if certificate == nil {
 			if certificate, err = s.fetch(ctx, c.Path); err != nil {
-				failed(fmt.Errorf("%s: %w", c.ID, err))
+				failed(fmt.Errorf("%s: %w", id, err))
 				whole = false
 				continue
 			}
 		}
-		list[c.ID] = certificate
+		list[id] = certificate
 	}
 	if s.modified = ""; whole {
 		s.modified = header.Get("Last-Modified")

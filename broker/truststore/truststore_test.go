@@ -238,3 +238,14 @@ func TestARemovalIsSeenWithoutClients(t *testing.T) {
 		}
 	})
 }
+
+func TestAServerMayNumberItsCertificates(t *testing.T) {
+	one, text := certificate(t, 1)
+	answers := map[string]string{"/": `{"certificates": [{"id": 9007199254740993, "path": "1.pem"}]}`, "/1.pem": text}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, answers[r.URL.Path]) }))
+	defer server.Close()
+	s := &Store{Sources: []Source{&Server{URL: server.URL, Client: server.Client(), Timeout: 20 * time.Second}}, Failed: func(err error) { t.Error(err) }}
+	if s.Refresh(); !s.Trusts(one) || s.Certificates()["9007199254740993"] == nil {
+		t.Error("it is not trusted")
+	}
+}
