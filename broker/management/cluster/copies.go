@@ -16,7 +16,7 @@ func AtLeader[A, R any](ctx context.Context, ask *Question[A, R], id uint64, arg
 	if s.Group(id) != nil {
 		return ask.answer(ctx, args)
 	}
-	leader := s.Nodes.Leader(id)
+	leader := s.leaderOf(ctx, id)
 	if !slices.Contains(s.Others(), leader) {
 		return said, api.ErrSilent
 	}
@@ -24,6 +24,22 @@ func AtLeader[A, R any](ctx context.Context, ask *Question[A, R], id uint64, arg
 		return said, s.unanswered(leader)
 	}
 	return said, nil
+}
+
+// leaderOf returns the node that leads a group, 0 if none does. A node that is no member and has no link to the group must ask the members.
+func (s *Self) leaderOf(ctx context.Context, id uint64) uint64 {
+	leader, members := s.Nodes.Leader(id), s.Nodes.Members(id)
+	if leader != 0 || slices.Contains(members, s.Nodes.Self) {
+		return leader
+	}
+	alive := slices.DeleteFunc(s.Others(), func(node uint64) bool { return !slices.Contains(members, node) })
+	var newest uint64
+	for node, entry := range s.askEntry.ask(ctx, alive, id) { // only a leader answers, but a deposed one may not know yet
+		if entry >= newest {
+			leader, newest = node, entry
+		}
+	}
+	return leader
 }
 
 // unanswered returns the error for a leader that did not answer. The first release supports none of the questions about messages.

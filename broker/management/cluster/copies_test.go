@@ -86,3 +86,37 @@ func TestALeaderSearchesWhatItsFollowersCannot(t *testing.T) {
 		})
 	}
 }
+
+// TestTheLeaderIsFoundFromOutsideItsGroup: a node that is no member knows the leader only while it has a link to the group.
+func TestTheLeaderIsFoundFromOutsideItsGroup(t *testing.T) {
+	for _, members := range [][]uint64{{3}, {2, 3, 4}, {2, 4}} {
+		var ordered []uint64
+		s := NewSelf(Broker{Logger: zerolog.Nop(), Nodes: &Cluster{
+			Self:   1,
+			Wanted: func() map[uint64]GroupWish { return nil },
+			Nodes: func() []Node {
+				return []Node{{ID: 1, Alive: true}, {ID: 2, Alive: true}, {ID: 3, Alive: true}, {ID: 4}}
+			},
+			Leader:  func(uint64) uint64 { return 0 },
+			Members: func(uint64) []uint64 { return members },
+			Ask: func(_ context.Context, node uint64, question []byte) ([]byte, error) {
+				if strings.Contains(string(question), "test-order") {
+					ordered = append(ordered, node)
+				}
+				if node != 3 {
+					return nil, ErrNoAnswer
+				}
+				return []byte("7"), nil
+			},
+		}})
+		s.Groups = func() []*group.Group { return nil }
+		ask := NewQuestion(s, "test-order", time.Minute, func(context.Context, int) (int, error) { return 0, ErrNoAnswer })
+		var want []uint64
+		if slices.Contains(members, 3) {
+			want = []uint64{3}
+		}
+		if _, err := AtLeader(t.Context(), ask, 5, 0); (err == nil) != (want != nil) || !slices.Equal(ordered, want) {
+			t.Errorf("members %v: the order went to %v, %v", members, ordered, err)
+		}
+	}
+}
