@@ -110,6 +110,24 @@ func (s *Set) flagEarly(lost []*consumer, polled []ID) {
 	}
 }
 
+// FlagUnlogged marks the messages of a queue as the next start would, and reports whether it has early consumers or pollers. Expired
+// messages may be dropped. It is no command: it is for a Set that was read from a directory, and applies no more entries.
+func (s *Set) FlagUnlogged(id ID) bool {
+	q := s.live(id)
+	if q == nil {
+		return false
+	}
+	var polled []ID
+	for _, ses := range s.sessions {
+		if slices.Contains(ses.polled, id) {
+			polled = append(polled, id)
+		}
+	}
+	early := slices.DeleteFunc(slices.Concat(q.consumers, q.detached), func(c *consumer) bool { return !c.early })
+	s.flagEarly(early, polled)
+	return len(early)+len(polled) > 0
+}
+
 // flagNext marks the next n messages as redelivered. They keep their order.
 func (s *Set) flagNext(q *queue, n uint32) {
 	var next []runs.Run

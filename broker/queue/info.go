@@ -3,6 +3,7 @@ package queue
 import (
 	"slices"
 
+	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
@@ -147,7 +148,11 @@ func (s *Set) Messages(id ID, visit func(at oplog.Span, delivered bool)) {
 			visit(oplog.Span{Index: r.Index, Offset: r.Offset + i*r.Stride, Length: r.Stride - runs.RecordGap}, delivered)
 		}
 	}
-	q.within(0, Everything, false, func(r *runs.Run) { each(r, r.Flags&runs.Redelivered != 0) })
+	rejected := map[runs.Place]bool{}
+	q.outbox.Each(func(c *ledger.Chunk[outboxItem]) {
+		openRuns(c.Item.Run, c.Open, func(r runs.Run) { rejected[r.Place()] = c.Item.move == nil && c.Item.reason == Rejected })
+	})
+	q.within(0, Everything, false, func(r *runs.Run) { each(r, r.Flags&runs.Redelivered != 0 || rejected[r.Place()]) })
 	if q.config.Type != Stream {
 		q.eachUnacked(func(r *runs.Run) { each(r, true) })
 	}

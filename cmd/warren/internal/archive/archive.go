@@ -163,10 +163,19 @@ type stored struct {
 // arrived returns the spans of a queue's messages in order of arrival, including those that consumers held.
 func arrived(set *queue.Set, id queue.ID) (list []stored) {
 	set.Messages(id, func(at oplog.Span, delivered bool) { list = append(list, stored{at, delivered}) })
-	slices.SortFunc(list, func(a, b stored) int {
-		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Offset, b.Offset))
-	})
+	slices.SortFunc(list, byArrival)
+	if set.FlagUnlogged(id) { // only now, so that the list has the expired messages too
+		set.Messages(id, func(at oplog.Span, delivered bool) {
+			if i, found := slices.BinarySearchFunc(list, stored{Span: at}, byArrival); found && delivered {
+				list[i].delivered = true
+			}
+		})
+	}
 	return list
+}
+
+func byArrival(a, b stored) int {
+	return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Offset, b.Offset))
 }
 
 // errSnapshot means that the state of a group is lost.
