@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/matching"
+	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
@@ -49,7 +50,7 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 		}
 		targets[i], groups[i], list[i].Sealer = queue.ID(q.ID), q.Group, p.Sealer
 		if env.Old != nil && env.Old() {
-			list[i].HideFew()
+			fitOldFormat(&list[i].Head)
 		}
 	}
 	ctx, fail := context.WithCancelCause(ctx)
@@ -67,6 +68,15 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 		return nil, err
 	}
 	return d.wait(ctx, len(list))
+}
+
+// fitOldFormat removes what a record before format.V3 cannot hold. The export may come from a broker with a newer format.
+func fitOldFormat(h *message.Head) {
+	h.HideFew()
+	if h.Flags&message.FlagHighest != 0 {
+		h.Priority = message.NoPriority - 1
+	}
+	h.Flags &^= message.FlagHighest | message.FlagRekeyed | message.FlagDelayOnly
 }
 
 // depositedIn returns a message's queue, or nil if there is none. Exports from the first release do not mark messages that an exchange

@@ -10,6 +10,7 @@ import (
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/limits"
+	records "github.com/warrenmq/warren/broker/message"
 )
 
 // TestADepositDuringAnAlarmEndsWithTheBroker: nothing clears the alarm afterwards.
@@ -24,4 +25,18 @@ func TestADepositDuringAnAlarmEndsWithTheBroker(t *testing.T) {
 			t.Errorf("%v; its context: %v", err, ctx.Err())
 		}
 	})
+}
+
+// TestADepositKeepsToTheOldFormat: a member of the first release takes priority 255 for none, and would order its queue unlike the others.
+func TestADepositKeepsToTheOldFormat(t *testing.T) {
+	p := startPayer(t, func(c *broker.Config) { c.Upgrade, c.Encryption.Always = unfinalised{}, false })
+	p.call("guest", "PUT", "/queues/%2F/q", `{"durable":true,"arguments":{"x-max-priority":255}}`)
+	m := records.Message{Head: records.Head{Flags: records.FlagHighest | records.FlagRekeyed | records.FlagDelayOnly, Priority: 255}, Props: []byte{8, 0, 255}}
+	if _, err := p.Deposit(t.Context(), []jsonline.Message{{VHost: "/", Queue: "q", Message: m}}); err != nil {
+		t.Fatal(err)
+	}
+	_, line := p.try("guest", "GET", "/queues/%2F/q/messages/export", "")
+	if stored, err := jsonline.Parse(line); err != nil || stored.Flags != 0 || stored.Priority != 254 {
+		t.Errorf("%+v, %v", stored.Head, err)
+	}
 }

@@ -105,7 +105,10 @@ func (l *line) fromFields() (m message.Message, err error) {
 		m.Flags |= message.FlagPersistent
 	}
 	if list.Present&protocol.FlagPriority != 0 {
-		m.Priority = min(list.Priority, message.NoPriority-1)
+		m.Priority = list.Priority
+	}
+	if list.Priority == message.NoPriority {
+		m.Flags |= message.FlagHighest
 	}
 	if ms, err := strconv.ParseUint(list.Expiration, 10, 64); err == nil {
 		m.Flags |= message.FlagExpiration

@@ -84,3 +84,10 @@ func TestAPayloadIsNotTakenForAnEmptyBody(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEditedLineKeepsTheHighestPriority(t *testing.T) {
+	m, err := Parse(lineWith(`"priority":255`))
+	if err != nil || m.Priority != 255 || m.Flags&message.FlagHighest == 0 {
+		t.Errorf("%+v, %v", m.Head, err)
+	}
+}
