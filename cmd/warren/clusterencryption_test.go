@@ -150,6 +150,8 @@ func TestThreeNodesSayNothingAloud(t *testing.T) {
 	}
 	if _, said, code := export(t, at(0)); code == 0 || !strings.Contains(said, "its keys are not in this directory") {
 		t.Errorf("exported without the keys: exit code %d, said %s", code, said)
+	} else if !strings.Contains(said, "may lack messages that other nodes have") {
+		t.Errorf("one node's directory is exported without a warning: %s", said)
 	}
 	copied := filepath.Join(c.dir, "copy")
 	command(t, "restore", file, copied)

@@ -28,6 +28,7 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/archive"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
+	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/store"
 )
@@ -98,6 +99,9 @@ func exportStore(args []string, out io.Writer) error {
 	shown.end()
 	if err != nil {
 		return err
+	}
+	if clustered.Known(dir) {
+		fmt.Fprintf(os.Stderr, "%s belongs to one node of a cluster, and may lack messages that other nodes have: a restored backup has them all\n", dir)
 	}
 	for _, closed := range r.Closed {
 		fmt.Fprintln(os.Stderr, oneLine(closed))
