@@ -244,19 +244,29 @@ func (r *reader) consumeReplies(c *channel, m *protocol.BasicConsume) {
 		tag = topology.RandomName("amq.ctag-")
 	}
 	c.replyTag = tag
+	if !noWait { // no request goes out before consume-ok, which its reply could overtake
+		r.park(c)
+	}
 	r.order(func(w *writer) {
-		o := w.channel(c.number)
-		if o == nil || o.closed {
+		o := w.open(c)
+		if o == nil {
 			return
 		}
 		if o.consumers[tag] != nil {
 			w.refuseMethod(o, reusedTag(tag), protocol.BasicConsumeID)
 			return
 		}
-		o.reply = tag
-		if !noWait {
-			w.reply(c.number, &protocol.BasicConsumeOk{ConsumerTag: tag})
+		if noWait {
+			o.reply = tag
+			return
 		}
+		answer := newSlot(c.number)
+		answer.then = func(w *writer) {
+			o.reply = tag
+			w.resume(c)
+		}
+		w.promiseAnswer(o, answer)
+		w.fulfil(answer, &protocol.BasicConsumeOk{ConsumerTag: tag})
 	})
 }
 

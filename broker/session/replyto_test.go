@@ -88,3 +88,25 @@ func TestAHeaderThatComesTwiceUndoesNothing(t *testing.T) {
 		}
 	})
 }
+
+// TestADirectReplyFollowsItsConsumeOk, also when that waits behind an earlier answer.
+func TestADirectReplyFollowsItsConsumeOk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		asker, server := n.pipe(0), n.pipe(0)
+		server.fill("q", 0)
+		server.send(1, &protocol.BasicConsume{Queue: "q", NoAck: true})
+		want[*protocol.BasicConsumeOk](server)
+		n.slow.Store(true)
+		asker.send(1, slowRequest, &protocol.BasicConsume{Queue: topology.DirectReplyTo, NoAck: true})
+		sent := protocol.PropertyList{Present: protocol.FlagReplyTo, ReplyTo: topology.DirectReplyTo}
+		asker.write(protocol.AppendContent(protocol.AppendMethodFrame(nil, 1, &protocol.BasicPublish{RoutingKey: []byte("q")}), 1, sent.Append(nil), nil, 131072))
+		want[*protocol.BasicDeliver](server)
+		f, _ := server.frame()
+		header, _ := protocol.ParseContentHeader(f.Payload)
+		server.floodTo(protocol.Properties(header.Properties).Decode().ReplyTo, 1, 1, 0)
+		want[*protocol.ExchangeDeclareOk](asker)
+		want[*protocol.BasicConsumeOk](asker)
+		want[*protocol.BasicDeliver](asker)
+	})
+}
