@@ -18,8 +18,8 @@ const (
 	headerNoStore = "x-recent-history-no-store"
 )
 
-// hold routes a message to an exchange's hidden queue where needed. It reports whether the message is held there, in which case the
-// exchange's bindings are not followed yet.
+// hold routes a message to an exchange's hidden queue where needed. It reports whether the walk ends there, without following the
+// exchange's bindings.
 func (w *walk) hold(x *topology.Exchange) bool {
 	w.route.Kept, w.route.Held = false, true
 	switch x.Remembering() {
@@ -32,7 +32,10 @@ func (w *walk) hold(x *topology.Exchange) bool {
 		if w.m.Through || w.wouldLoop(x) {
 			return false
 		}
-		w.route.Unroutable = w.route.Unroutable && x.Unbound() && x.Alternate == ""
+		if w.leadsNowhere(x) { // its key would have a second attempt dropped
+			return true
+		}
+		w.route.Unroutable = false
 	case matching.Remembers:
 		if value, ok := w.m.Headers.Lookup(headerNoStore); ok {
 			if noStore, _ := value.Bool(); noStore {
@@ -44,6 +47,21 @@ func (w *walk) hold(x *topology.Exchange) bool {
 	}
 	w.route.add(x.Memory.Target, &w.queues)
 	return true
+}
+
+// leadsNowhere reports whether no queue would get the message from a deduplicating exchange that has no alternate exchange.
+func (w *walk) leadsNowhere(x *topology.Exchange) bool {
+	if x.Alternate != "" {
+		return false
+	}
+	for e := range x.Outgoing {
+		if !e.ToExchange {
+			return false
+		}
+	}
+	ahead := *w.m
+	ahead.Through = true
+	return Find(w.v, x, &ahead).Empty()
 }
 
 // wouldLoop reports whether a message would loop for ever if x held it: it has no deduplication key, and x leads back to the exchange that

@@ -1,0 +1,33 @@
+package routing
+
+import (
+	"context"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// TestAMessageForNoQueueLeavesNoKey in a deduplicating exchange, and is returned: its publisher may send it again.
+func TestAMessageForNoQueueLeavesNoKey(t *testing.T) {
+	w := newWorld(t)
+	w.queue("q")
+	w.exchange("next", "direct", "")
+	w.bind("next", "q", "wanted", false)
+	w.must(w.editor.DeclareExchange(context.Background(), topology.ExchangeDeclaration{
+		VHost: "/", Name: "once", Type: "x-message-deduplication", Arguments: protocol.Table{{Key: "x-cache-size", Value: int32(1)}}.Raw(),
+	}, topology.Unlimited("anybody"), nil))
+	goes := func(held bool, keys ...string) {
+		t.Helper()
+		if r := w.route("once", protocol.Table{{Key: headerKey, Value: "a"}}, keys...); r.Empty() == held || r.Unroutable == held {
+			t.Errorf("with the keys %q: %+v", keys, r)
+		}
+	}
+	goes(false, "wanted")
+	w.bind("once", "next", "", true)
+	goes(false, "other")
+	goes(true, "wanted")
+	goes(true, "other", "wanted")
+	w.bind("once", "q", "", false)
+	goes(true, "other")
+}
