@@ -289,6 +289,9 @@ func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 	}
 	if route.Unroutable && c.content.Mandatory {
 		r.returnMessage(c, m)
+		if m.Flags&message.FlagProducer != 0 && route.Empty() {
+			r.door.Unsent(m.Sequence)
+		}
 	}
 	if route.Empty() {
 		if c.confirm {

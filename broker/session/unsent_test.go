@@ -106,3 +106,33 @@ func (p *numbered) holds(want string) {
 		p.t.Errorf("the queue holds%s, not %s", got, want)
 	}
 }
+
+// TestAReturnedNumberComesAgain, once its queue is bound and has taken later ones.
+func TestAReturnedNumberComesAgain(t *testing.T) {
+	p := newNumbered(t, newNode(t))
+	returned := p.ch.NotifyReturn(make(chan amqp.Return, 1))
+	p.sendThrough("amq.fanout", 1)
+	<-returned
+	if err := p.ch.QueueBind(p.name, "", "amq.fanout", false, nil); err != nil {
+		t.Fatal(err)
+	}
+	p.sendThrough("amq.fanout", 2, 1, 1, 2)
+	p.holds("2 1")
+}
+
+// sendThrough publishes mandatory messages to an exchange, and returns those that were refused.
+func (p *numbered) sendThrough(exchange string, numbers ...int64) (refused []int64) {
+	p.t.Helper()
+	for _, n := range numbers {
+		answer, err := p.ch.PublishWithDeferredConfirm(exchange, "", true, false, amqp.Publishing{
+			Headers: amqp.Table{"x-producer-seq": n}, Body: fmt.Append(nil, n),
+		})
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		if !answer.Wait() {
+			refused = append(refused, n)
+		}
+	}
+	return refused
+}
