@@ -99,8 +99,8 @@ func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) 
 }
 
 // Route returns where a message with this key goes from the exchange that Exchange returned last, or rejects a key that the user may not
-// use there. key, more and properties are borrowed.
-func (p *Publisher) Route(key []byte, more []string, properties protocol.Properties) (*routing.Route, *protocol.Error) {
+// use there. key, more and properties are borrowed. For seed, see matching.Message.
+func (p *Publisher) Route(key []byte, more []string, properties protocol.Properties, seed uint64) (*routing.Route, *protocol.Error) {
 	k := p.last
 	if len(more) == 0 {
 		if k.last != nil && k.lastKey == string(key) {
@@ -111,7 +111,7 @@ func (p *Publisher) Route(key []byte, more []string, properties protocol.Propert
 			return r, nil
 		}
 	}
-	m := routing.Message{Message: matching.Message{Key: string(key), Properties: properties}, More: more}
+	m := routing.Message{Message: matching.Message{Key: string(key), Properties: properties, Seed: seed}, More: more}
 	if refusal := p.allowKeys(k, &m); refusal != nil {
 		return nil, refusal
 	}

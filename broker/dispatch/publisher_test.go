@@ -72,7 +72,7 @@ func (h *house) find(exchange, key string, properties protocol.PropertyList, mor
 	if _, refusal := h.Exchange([]byte(exchange)); refusal != nil {
 		return refusal.ReplyText()
 	}
-	r, refusal := h.Route([]byte(key), more, properties.Append(nil))
+	r, refusal := h.Route([]byte(key), more, properties.Append(nil), 0)
 	if refusal != nil {
 		return refusal.ReplyText()
 	}
@@ -231,7 +231,7 @@ func BenchmarkPublish(b *testing.B) {
 	b.ReportAllocs()
 	for i := range b.N {
 		_, refusal := h.Exchange(nil)
-		r, more := h.Route(key, nil, properties)
+		r, more := h.Route(key, nil, properties, 0)
 		if refusal != nil || more != nil {
 			b.Fatal(refusal, more)
 		}

@@ -299,7 +299,7 @@ func (a *Announcer) publish(one *announcement) {
 	if mode, _ := one.props.DeliveryMode(); mode == 2 {
 		m.Flags |= message.FlagPersistent
 	}
-	route, refusal := p.Route(m.RoutingKey, nil, one.props)
+	route, refusal := p.Route(m.RoutingKey, nil, one.props, 0)
 	if refusal != nil || route.Empty() {
 		return
 	}

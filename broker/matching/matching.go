@@ -53,6 +53,7 @@ type Message struct {
 	Key        string
 	Headers    protocol.RawTable
 	Properties protocol.Properties
+	Seed       uint64 // random exchanges make the same choice for the same seed; 0: none
 }
 
 // Index is the bindings of one exchange.

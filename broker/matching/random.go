@@ -1,7 +1,9 @@
 package matching
 
 import (
+	"encoding/binary"
 	"math/rand/v2"
+	"strconv"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -23,8 +25,14 @@ func (x *random) Without(b *Binding) Index { return &random{x.all.without(b), x.
 func (x *random) ByKey() bool { return false }
 
 // Match implements Index.
-func (x *random) Match(_ *Message, visit func(*Target)) {
+func (x *random) Match(m *Message, visit func(*Target)) {
 	if x.all.count == 0 {
+		return
+	}
+	if m.Seed != 0 {
+		if t := x.draw(m.Seed); t != nil {
+			visit(t)
+		}
 		return
 	}
 	if !x.local {
@@ -40,6 +48,26 @@ func (x *random) Match(_ *Message, visit func(*Target)) {
 	if len(here) > 0 {
 		visit(here[rand.IntN(len(here))])
 	}
+}
+
+// draw returns the target that a seed selects, or nil. The binding with the highest lot wins, so their order, which differs from node to
+// node, does not matter.
+func (x *random) draw(seed uint64) (winner *Target) {
+	var highest uint64
+	for _, chunk := range x.all.chunks {
+		for _, b := range chunk {
+			if x.local && !b.Target.Local {
+				continue
+			}
+			var spare [128]byte
+			text := binary.BigEndian.AppendUint64(spare[:0], seed)
+			text = append(strconv.AppendBool(append(text, b.Target.Name...), b.Target.Exchange), b.Key...)
+			if lot := hash64(append(text, b.Arguments...)); lot >= highest {
+				highest, winner = lot, b.Target
+			}
+		}
+	}
+	return winner
 }
 
 func bindLocal(b *Binding) *protocol.Error {

@@ -49,7 +49,8 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 	if r.env.Stamps.any() {
 		m.Props = r.env.Stamps.apply(m.Props, time.Now(), r.env.FrameMax)
 	}
-	route, refusal := r.publisher.Route(m.RoutingKey, more, protocol.Properties(m.Props))
+	seed := m.Producer + m.Sequence // a numbered message is resent to the same queue: only that knows whether it is a copy
+	route, refusal := r.publisher.Route(m.RoutingKey, more, protocol.Properties(m.Props), seed)
 	if refusal == nil && route.Held {
 		route.Hold(m, r.env.old())
 		r.paceBehind(route, m, more)
