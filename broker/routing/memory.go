@@ -49,11 +49,8 @@ func (w *walk) hold(x *topology.Exchange) bool {
 	return true
 }
 
-// leadsNowhere reports whether no queue would get the message from a deduplicating exchange that has no alternate exchange.
+// leadsNowhere reports whether no queue would get the message from a deduplicating exchange, or from its alternate exchange.
 func (w *walk) leadsNowhere(x *topology.Exchange) bool {
-	if x.Alternate != "" {
-		return false
-	}
 	for e := range x.Outgoing {
 		if !e.ToExchange {
 			return false

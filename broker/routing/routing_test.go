@@ -247,6 +247,15 @@ func TestWhatHasNoKeyDoesNotOvertake(t *testing.T) {
 		VHost: "/", Name: "once", Type: "x-message-deduplication",
 		Arguments: protocol.Table{{Key: "x-cache-size", Value: int32(1)}, {Key: "alternate-exchange", Value: "else"}}.Raw(),
 	}, topology.Unlimited("anybody"), nil))
+	if r := w.route("once", nil, "k"); !r.Unroutable || !r.Empty() {
+		t.Errorf("while the alternate exchange is missing: %+v", r)
+	}
+	w.exchange("else", "fanout", "")
+	if r := w.route("once", nil, "k"); !r.Unroutable || !r.Empty() {
+		t.Errorf("while the alternate exchange has no binding: %+v", r)
+	}
+	w.queue("spare")
+	w.bind("else", "spare", "", false)
 	memory := w.vhost().Exchange("once").Memory.ID
 	for _, headers := range []protocol.Table{nil, {{Key: "x-deduplication-header", Value: "a"}}} {
 		r := w.route("once", headers, "k")
