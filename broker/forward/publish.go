@@ -41,7 +41,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 		time: uint64(f.env.Clock() / 1000),
 	}
 	deaths, props := d.record(&m)
-	route := f.route(c, from, &m, props, deaths)
+	route := f.route(c, from, &m, props, deaths, l.Number)
 	key := m.RoutingKey
 	if from.Config.DeadLetterKeySet {
 		key = []byte(from.Config.DeadLetterKey)
@@ -111,13 +111,14 @@ func (f *Forwarder) notTaken(err error, group uint64) {
 
 // route finds where a dead letter goes: through the dead-letter exchange, by the configured key or else by all keys it was published with.
 // If a cycle leads through a deduplicating exchange, that exchange does not hold the letter, since it would release it into the cycle.
-func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Message, props []byte, deaths protocol.Array) *routing.Route {
+func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Message, props []byte, deaths protocol.Array, number uint64) *routing.Route {
 	v := c.VHost(from.VHost)
 	x := v.Exchange(from.Config.DeadLetterExchange)
 	if x == nil {
 		return &routing.Route{}
 	}
 	want := routing.NewMessage(string(m.RoutingKey), props)
+	want.Seed = seedOf(from, number)
 	if from.Config.DeadLetterKeySet {
 		want.Key = from.Config.DeadLetterKey
 	} else {
@@ -132,6 +133,10 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 	}
 	return route
 }
+
+// seedOf has a random exchange choose the same queue whenever a letter is sent: only that queue can recognise a copy. The odd factor keeps
+// the letters of neighbouring sources apart.
+func seedOf(from *queue.Origin, number uint64) uint64 { return from.Source*0x9e3779b97f4a7c15 + number }
 
 // MoreKeys returns the routing keys of a stored message other than its own: CC and BCC.
 func MoreKeys(m *message.Message) []string { return append(publicKeys(m)[1:], m.HiddenKeys()...) }

@@ -27,14 +27,14 @@ func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.
 	if x == nil {
 		return letter{}
 	}
-	route := find(v, x, m, x.Name)
+	route := find(v, x, m, x.Name, seedOf(from, number))
 	return f.propose(route, m, from, number, letter{keep: from.Config.Dedup})
 }
 
 // find routes a message unchanged. released names the exchange that must not hold it again.
-func find(v *topology.VHost, x *topology.Exchange, m *message.Message, released string) *routing.Route {
+func find(v *topology.VHost, x *topology.Exchange, m *message.Message, released string, seed uint64) *routing.Route {
 	want := routing.NewMessage(string(m.RoutingKey), m.Props)
-	want.More, want.Released = MoreKeys(m), released
+	want.More, want.Released, want.Seed = MoreKeys(m), released, seed
 	return routing.Find(v, x, want)
 }
 
@@ -81,7 +81,7 @@ func (env *Env) deliver(e *topology.Edge, m *message.Message, old bool, door *di
 	route := &routing.Route{}
 	if e.ToExchange {
 		if x := v.Exchange(e.Destination); x != nil {
-			route = find(v, x, m, "")
+			route = find(v, x, m, "", 0)
 		}
 	} else if q := v.Queue(e.Destination); q != nil {
 		route.Groups = []routing.GroupQueues{{Group: q.Group, Queues: []queue.ID{queue.ID(q.ID)}}}
