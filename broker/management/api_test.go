@@ -339,6 +339,17 @@ func TestRates(t *testing.T) {
 	}
 }
 
+func TestAlarmChecksUseRabbitMQsWords(t *testing.T) {
+	w := newWorld(t)
+	w.Alarms.Set(limits.Disk, true)
+	for check, where := range map[string]string{"alarms": "in the cluster", "local-alarms": "on the node"} {
+		r := w.do(503, "GET", "/health/checks/"+check, "")
+		if !strings.Contains(r.body, `"resource":"disk space"`) || !strings.Contains(r.body, "There are alarms in effect "+where) {
+			t.Errorf("%s: %s", check, r.body)
+		}
+	}
+}
+
 func TestHealth(t *testing.T) {
 	w := newWorld(t)
 	w.do(200, "GET", "/health/checks/alarms", "")

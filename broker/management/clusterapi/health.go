@@ -37,18 +37,27 @@ func (q *request) check(well bool, reason string, more api.Object) (*api.Answer,
 func (q *request) checkAlarms() (*api.Answer, error) {
 	names, others := q.Names(), []api.Object{}
 	q.Alarms.Others(func(node uint64, k limits.Kind) {
-		others = append(others, api.Object{"node": names(node), "resource": k.String()})
+		others = append(others, alarmOn(names(node), k))
 	})
-	return q.alarms(others)
+	return q.alarms("in the cluster", others)
 }
 
-func (q *request) checkLocalAlarms() (*api.Answer, error) { return q.alarms(nil) }
+func (q *request) checkLocalAlarms() (*api.Answer, error) { return q.alarms("on the node", nil) }
 
 // alarms fails if this node has an alarm, or if others, the alarms of other nodes, is not empty.
-func (q *request) alarms(others []api.Object) (*api.Answer, error) {
-	raised := api.Each(q.Alarms.Here(), func(k limits.Kind) api.Object { return api.Object{"node": q.Node, "resource": k.String()} })
+func (q *request) alarms(where string, others []api.Object) (*api.Answer, error) {
+	raised := api.Each(q.Alarms.Here(), func(k limits.Kind) api.Object { return alarmOn(q.Node, k) })
 	raised = append(raised, others...)
-	return q.check(len(raised) == 0, "There are alarms in effect in the cluster", api.Object{"alarms": raised})
+	return q.check(len(raised) == 0, "There are alarms in effect "+where, api.Object{"alarms": raised})
+}
+
+// alarmOn describes an alarm as RabbitMQ's health checks do.
+func alarmOn(node string, k limits.Kind) api.Object {
+	resource := k.String()
+	if k == limits.Disk {
+		resource = "disk space"
+	}
+	return api.Object{"node": node, "resource": resource}
 }
 
 // checkStored fails if stored data is damaged. It reports whether the queues still serve, and the file and position of the damage.
