@@ -52,13 +52,13 @@ func (r *Rate) Limit() int64 {
 }
 
 // set changes the bucket's limit, or this node's share of it. The burst allowance grows with the limit, but not with the share: another
-// node may already have used it.
+// node may already have used it. What was taken within a larger allowance does not become a debt.
 func (r *Rate) set(limit int64, share float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.leak(time.Now())
 	leaks := max(float64(limit)*share, leaksLeast)
-	if limit == r.limit {
+	if limit <= r.limit {
 		r.leaked = min(r.taken, r.leaked-(leaks-r.leaks)*Burst.Seconds())
 	}
 	r.limit, r.leaks = limit, leaks

@@ -98,3 +98,18 @@ func TestWhoComesToANodeWithoutAShareWaits(t *testing.T) {
 		}
 	})
 }
+
+// TestALoweredLimitDoesNotChargeTheOldBurst, which would take hours to leak.
+func TestALoweredLimitDoesNotChargeTheOldBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := NewRate(Key{}, 100_000)
+		d := r.Take(time.Now(), 50_001)
+		r.set(10, 1)
+		if rest := d.Rest(time.Now()).Round(time.Millisecond); rest != 100*time.Millisecond {
+			t.Errorf("one message beyond the burst waits for %v", rest)
+		}
+		if _, taken := r.Try(time.Now(), 1); !taken {
+			t.Error("the next caller is refused")
+		}
+	})
+}
