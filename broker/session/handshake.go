@@ -327,6 +327,7 @@ func (r *reader) controlFrame(f protocol.Frame) error {
 		}
 	case *protocol.ConnectionClose:
 		r.finishBuffered()
+		r.payBeforeClose()
 		if r.closing.Swap(true) { // both sides close at the same time
 			r.write(&protocol.ConnectionCloseOk{})
 			return nil

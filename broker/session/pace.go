@@ -84,9 +84,11 @@ func (s *Session) limitOwn() {
 	}
 }
 
-// take charges a channel for n units of a rate.
+// take charges a channel for n units of a rate. A failed channel is not charged: it is never throttled, so others would pay its debts.
 func (r *reader) take(c *channel, what topology.Rate, n int, now time.Time) {
-	c.debts = r.rates.take(c.debts, what, n, now)
+	if !c.failed.Load() {
+		c.debts = r.rates.take(c.debts, what, n, now)
+	}
 }
 
 // admitMessage charges a published message to its limits. It returns false if a limit is exceeded and a queue's policy says to reject.
@@ -182,6 +184,33 @@ func (r *reader) throttle(c *channel) bool {
 	r.rested = true
 	time.AfterFunc(longest, func() { r.resume(c) })
 	return true
+}
+
+// payBeforeClose delays the client's connection.close until its channels have paid their debts to rates, for at most bufferedTimeout.
+// Otherwise a client with a connection for each message would never wait, and others would pay for it.
+func (r *reader) payBeforeClose() {
+	var debts []limits.Debt
+	for _, c := range r.channels {
+		debts = append(debts, c.debts...)
+	}
+	debts = slices.DeleteFunc(debts, func(d limits.Debt) bool { return d.What.Stored() })
+	wait, _ := longestDelay(&debts, time.Now())
+	if wait == 0 || r.closing.Load() {
+		return
+	}
+	r.orderAfterPublishes(func(w *writer) { w.endNoAck(func() {}) }) // the client discards deliveries from now on
+	if r.submitBurst() != nil {
+		return
+	}
+	for late := time.After(bufferedTimeout); wait > 0; wait, _ = longestDelay(&debts, time.Now()) {
+		select {
+		case <-time.After(wait):
+		case <-late:
+			return
+		case <-r.torn:
+			return
+		}
+	}
 }
 
 // longestDelay drops the debts that are paid off, and returns the longest remaining wait and the debt that causes it.

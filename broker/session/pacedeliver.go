@@ -55,8 +55,11 @@ func (w *writer) pass(c *consumer, e *group.Event) {
 
 // passPaced sends as many of the messages as the limits allow now.
 func (w *writer) passPaced(c *consumer, e *group.Event) {
+	if c.debts == nil { // its first paced delivery
+		w.inheritDebts(c)
+	}
 	rest := *e
-	for rest.Count > 0 {
+	for rest.Count > 0 && !c.throttled {
 		now := time.Now()
 		n, wait, due := w.pay(c, &rest, now)
 		part := cut(&rest, n)
@@ -64,11 +67,23 @@ func (w *writer) passPaced(c *consumer, e *group.Event) {
 		if wait > 0 {
 			w.hold(due, now, wait)
 			w.throttleConsumer(c, wait)
-			break
 		}
 	}
 	if rest.Count > 0 {
 		c.early = append(c.early, rest)
+	}
+}
+
+// inheritDebts throttles a new consumer until what its limits are owed so far is paid off. Otherwise a client with a consumer for each
+// message would never wait, and others would pay for it.
+func (w *writer) inheritDebts(c *consumer) {
+	for _, rate := range slices.Concat(w.rates.of[topology.DeliverRate], w.rates.of[topology.DeliverBytesRate], c.paced) {
+		c.debts = append(c.debts, rate.Owed())
+	}
+	now := time.Now()
+	if wait, due := longestDelay(&c.debts, now); wait > 0 {
+		w.hold(due, now, wait)
+		w.throttleConsumer(c, wait)
 	}
 }
 
