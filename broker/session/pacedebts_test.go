@@ -28,25 +28,24 @@ func TestAConnectionForEachMessageIsHeldToTheRate(t *testing.T) {
 	})
 }
 
-// TestAConnectionThatClosesInDebtTakesNoMessages, and waits no longer than bufferedTimeout.
-func TestAConnectionThatClosesInDebtTakesNoMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newSilentNode(t)
-		p, other := n.pipe(0), n.pipe(0)
-		p.fill("q", 0)
-		p.send(1, &protocol.BasicConsume{Queue: "q", NoAck: true})
-		want[*protocol.BasicConsumeOk](p)
-		n.limitUser(topology.PublishBytesRate, 1)
-		began := time.Now()
-		p.write(protocol.AppendMethodFrame(publishesTo("none", 1, 1, 1000), 0, &protocol.ConnectionClose{}))
-		synctest.Wait()
-		other.write(publishesTo("q", 1, 1, 0))
-		want[*protocol.ConnectionCloseOk](p)
-		synctest.Wait()
-		if took := time.Since(began); took > bufferedTimeout || n.ready("q") != 1 {
-			t.Errorf("%d messages are left after %v", n.ready("q"), took)
-		}
-	})
+// TestHowLongAConnectionThatClosesInDebtWaits: not at all if it would lose messages meanwhile.
+func TestHowLongAConnectionThatClosesInDebtWaits(t *testing.T) {
+	for noAck, wait := range map[bool]time.Duration{false: bufferedTimeout, true: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			p.fill("q", 0)
+			p.send(1, &protocol.BasicConsume{Queue: "q", NoAck: noAck})
+			want[*protocol.BasicConsumeOk](p)
+			n.limitUser(topology.PublishBytesRate, 1)
+			began := time.Now()
+			p.write(protocol.AppendMethodFrame(publishesTo("none", 1, 1, 1000), 0, &protocol.ConnectionClose{}))
+			want[*protocol.ConnectionCloseOk](p)
+			if took := time.Since(began); took != wait {
+				t.Errorf("no-ack %v: the close took %v, want %v", noAck, took, wait)
+			}
+		})
+	}
 }
 
 // TestAConsumerForEachMessageIsHeldToTheRate, and so leaves no debt for others to pay.
