@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/warrenmq/warren/broker/peers"
@@ -83,6 +84,9 @@ func (l *Links) LeaderOf(id uint64) uint64 {
 		if s := w.status(); s.Ready {
 			return s.Leader
 		}
+	}
+	if node := l.claims.newest(id); node != 0 && !slices.Contains(l.Members(id), l.Node) {
+		return node
 	}
 	return l.Leader(id)
 }

@@ -62,7 +62,9 @@ type Env struct {
 // Links connects the sessions of a node to all groups. It is safe for concurrent use.
 type Links struct {
 	Env
-	ways atomic.Pointer[map[uint64]*groupLink]
+	ways       atomic.Pointer[map[uint64]*groupLink]
+	claims     claims
+	announcing sync.Mutex // serialises announcements, so that the last one sent has the newest state
 
 	mu       sync.Mutex        // guards what follows, and changes of ways
 	lives    map[uint64]uint64 // the current life of each live node; nil: not reported yet
@@ -85,7 +87,7 @@ func New(env Env) *Links {
 	}
 	env.Upgrade = cmp.Or[format.Upgrade](env.Upgrade, format.Done{})
 	env.Patience, env.Backlog = cmp.Or(env.Patience, DefaultPatience), cmp.Or(env.Backlog, attach.DefaultBacklog)
-	l := &Links{Env: env, met: map[uint64]uint64{}}
+	l := &Links{Env: env, met: map[uint64]uint64{}, claims: claims{of: map[uint64][]uint64{}}}
 	l.running, l.stop = context.WithCancel(context.Background())
 	l.ways.Store(&map[uint64]*groupLink{})
 	if env.Brokers != nil {
@@ -175,10 +177,8 @@ func (l *Links) Leads(g *group.Group, leading bool) {
 		return
 	}
 	w.host.step(func(s *attach.Server) { s.Leads(leading) })
-	if leading {
-		for _, node := range l.Brokers.Nodes() {
-			l.announce(g.ID, node)
-		}
+	for _, node := range l.Brokers.Nodes() {
+		l.announce(g.ID, node)
 	}
 	l.Env.Leads(g, leading)
 	w.route.step(func(c *attach.Client) {
@@ -188,11 +188,6 @@ func (l *Links) Leads(g *group.Group, leading bool) {
 			c.LeadsNot()
 		}
 	})
-}
-
-// announce notifies a node that a group is led here. Its sessions may be attached to a frozen leader, and would not ask by themselves.
-func (l *Links) announce(id, node uint64) {
-	l.trySend(id, node, peers.AppendNumbers([]byte{kindLeads}, id))
 }
 
 // resyncNode sends a node the notices and announcements that it may have missed.
@@ -221,6 +216,7 @@ func (l *Links) Renew(key queue.SessionKey) { l.routes(func(c *attach.Client) { 
 // Lost is called when the last messages sent to or by a node may have been lost.
 func (l *Links) Lost(node uint64) {
 	l.Brokers.Lost(node)
+	l.claims.forget(node)
 	l.hosts(func(s *attach.Server) { s.Lost(node) })
 	l.routes(func(c *attach.Client) { c.Lost(node) })
 }

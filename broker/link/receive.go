@@ -64,7 +64,9 @@ func (l *Links) refused(from uint64, data []byte) error {
 	if r.Bad {
 		return peers.ErrMessage
 	}
-	if w := l.known(id); w != nil {
+	if epoch == noEpoch {
+		l.claims.set(id, from, false)
+	} else if w := l.known(id); w != nil {
 		w.route.step(func(c *attach.Client) { c.Refused(from, epoch, leader) })
 	}
 	return nil
@@ -135,13 +137,19 @@ func (l *Links) gone(from uint64, data []byte) error {
 
 func (l *Links) again(from uint64, _ []byte) error {
 	l.routes(func(c *attach.Client) { c.Lost(from) })
-	l.Brokers.Found(from) // it missed the notices sent before its broker was running
+	l.claims.forget(from)
+	l.resyncNode(from) // it missed what was sent before its broker was running
 	return nil
 }
 
 func (l *Links) leads(from uint64, data []byte) error {
 	r := reader{&peers.Reader{Data: data}}
-	if w := l.known(r.Number()); w != nil && !r.Bad {
+	id := r.Number()
+	if r.Bad {
+		return peers.ErrMessage
+	}
+	l.claims.set(id, from, true)
+	if w := l.known(id); w != nil {
 		w.route.step(func(c *attach.Client) { c.Leads(from) })
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 //	          sender knows it, unless it is the first
 //	resume    as attach
 //	attached  group, epoch; for each session the number of its last batch
-//	refused   group, epoch, the leader or 0
+//	refused   group, epoch, the leader or 0. Epoch 0: the sender no longer leads the group
 //	propose   group, epoch, revision of the metadata, node, session, number, batch
 //	events    group, epoch, node, session; events
 //	took      group, epoch, node, session, bytes

@@ -26,7 +26,7 @@ func AtLeader[A, R any](ctx context.Context, ask *Question[A, R], id uint64, arg
 	return said, nil
 }
 
-// leaderOf returns the node that leads a group, 0 if none does. A node that is no member and has no link to the group must ask the members.
+// leaderOf returns the node that leads a group, 0 if none does. A node that is no member and has missed the leader's announcement asks the members.
 func (s *Self) leaderOf(ctx context.Context, id uint64) uint64 {
 	leader, members := s.Nodes.Leader(id), s.Nodes.Members(id)
 	if leader != 0 || slices.Contains(members, s.Nodes.Self) {
