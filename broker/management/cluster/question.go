@@ -26,6 +26,7 @@ const (
 	NodeTime    = 3 * time.Second // timeout for an answer
 	backoffTime = 5 * time.Second // how long a node is skipped after a timeout, so that no list waits for it twice
 	answerMax   = 64 << 20        // maximum size of an answer, in bytes
+	privateMax  = 512 << 20       // the same for a Private question: a message cannot be split, and grows with each encoding
 )
 
 // peers tracks the nodes that are temporarily skipped after a timeout. It is safe for concurrent use.
@@ -58,11 +59,11 @@ type Question[A, R any] struct {
 }
 
 // answerer is the receiving side of a Question.
-type answerer func(context.Context, json.RawMessage) (any, error)
+type answerer func(context.Context, json.RawMessage) ([]byte, error)
 
 // NewQuestion registers a question and the function that answers it on this node. The name must be the same on all nodes. A time of 0 means NodeTime.
 func NewQuestion[A, R any](s *Self, name string, time time.Duration, answer func(context.Context, A) (R, error)) *Question[A, R] {
-	s.answerers[name] = func(ctx context.Context, raw json.RawMessage) (any, error) {
+	s.answerers[name] = func(ctx context.Context, raw json.RawMessage) ([]byte, error) {
 		var args A
 		if err := json.Unmarshal(raw, &args); err != nil {
 			return nil, err
@@ -71,7 +72,7 @@ func NewQuestion[A, R any](s *Self, name string, time time.Duration, answer func
 		if err != nil {
 			return nil, err
 		}
-		return s.sealAnswer(ctx, args, said)
+		return s.encodeAnswer(ctx, args, said)
 	}
 	return &Question[A, R]{s, name, cmp.Or(time, NodeTime), answer}
 }
@@ -95,18 +96,10 @@ func (s *Self) Answer(ctx context.Context, asked []byte) (said []byte, ok bool) 
 		return nil, false
 	}
 	var err error
-	bug := logs.Catch(func() {
-		var value any
-		if value, err = f(ctx, e.Args); err == nil {
-			said, err = json.Marshal(value)
-		}
-	})
+	bug := logs.Catch(func() { said, err = f(ctx, e.Args) })
 	if bug != nil {
 		s.Logger.Error().Stringer("bug", bug).Str("question", e.Ask).Bytes("stack", bug.Stack).Msg("a question of another node was ended by a bug")
 		return nil, false
-	}
-	if err == nil && len(said) > answerMax {
-		err = fmt.Errorf("an answer of %d bytes is too long", len(said))
 	}
 	if err != nil {
 		s.Logger.Warn().Err(err).Str("question", e.Ask).Msg("a question of another node is not answered")
@@ -213,6 +206,23 @@ func (s *Self) keysFor(ctx context.Context, args any) (*sealing.VHost, error) {
 		return nil, api.ErrNotFound
 	}
 	return s.Keys.VHost(ctx, q.VHost)
+}
+
+// encodeAnswer returns the bytes to send for an answer.
+func (s *Self) encodeAnswer(ctx context.Context, args, said any) ([]byte, error) {
+	value, err := s.sealAnswer(ctx, args, said)
+	if err != nil {
+		return nil, err
+	}
+	most := answerMax
+	if _, is := args.(Private); is {
+		most = privateMax
+	}
+	data, err := json.Marshal(value)
+	if len(data) > most {
+		return nil, fmt.Errorf("an answer of %d bytes is too long", len(data))
+	}
+	return data, err
 }
 
 // sealAnswer returns the value to send for an answer, sealed if necessary.
