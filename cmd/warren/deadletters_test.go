@@ -27,6 +27,7 @@ type chain struct {
 	name      string
 	arguments [3]amqp.Table
 	rejects   bool // the second queue has a consumer that rejects everything
+	delays    bool // the messages have an x-delay
 	confirmed int  // by the first queue: the messages are numbered from 1
 }
 
@@ -166,8 +167,12 @@ func (c *chain) publish(t *testing.T, ch *amqp.Channel) {
 		case <-ended:
 			return
 		}
+		headers := amqp.Table{"x-producer-seq": int64(n)}
+		if c.delays {
+			headers["x-delay"] = n % 50
+		}
 		err := ch.Publish("", c.queue(0), true, false, amqp.Publishing{
-			Body: fmt.Appendf(nil, "%020d", n), DeliveryMode: amqp.Persistent, Headers: amqp.Table{"x-producer-seq": int64(n)},
+			Body: fmt.Appendf(nil, "%020d", n), DeliveryMode: amqp.Persistent, Headers: headers,
 		})
 		if err != nil {
 			break
