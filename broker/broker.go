@@ -56,6 +56,7 @@ type Broker struct {
 	metrics          *metrics.Server
 	sessions         tasks
 	closing          atomic.Bool
+	closed           chan struct{}                // closed when Close has finished
 	started          atomic.Bool                  // it has started listening
 	drained          atomic.Bool                  // it is standalone and in maintenance mode
 	targets          atomic.Pointer[targets]      // cache for TargetSizes; nil until first used
@@ -81,6 +82,7 @@ func Start(ctx context.Context, config Config) (*Broker, error) {
 	}
 	b := &Broker{masterChanged: make(chan struct{}, 1), config: config, registry: session.NewRegistry(config.MaxConnections)}
 	b.registry.Node, b.registry.ChannelLimit = config.NodeName, config.Caps.Channels
+	b.closed = make(chan struct{})
 	b.running, b.stop = context.WithCancel(context.Background())
 	if err := b.start(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -307,7 +309,9 @@ func (b *Broker) Raise() {
 
 // AwaitApplied waits until the queues of a standalone broker have applied all commands submitted so far. Call it before advancing a manual
 // clock: a command is timestamped when it reaches the log, which may be after the client was answered.
-func (b *Broker) AwaitApplied(ctx context.Context) error { return b.groups.awaitApplied(ctx) }
+func (b *Broker) AwaitApplied(ctx context.Context) error {
+	return b.orClosed(b.groups.awaitApplied(ctx, b.closed))
+}
 
 // Tick makes all groups read the clock. It is for manual clocks: whatever is due is done before any later command.
 func (b *Broker) Tick() {
@@ -345,11 +349,13 @@ func (b *Broker) Reload(c Config) error {
 // closeTime is how long sessions have to close gracefully.
 const closeTime = 5 * time.Second
 
-// Close stops the broker. Clients receive connection.close, and accepted messages are flushed.
+// Close stops the broker. Clients receive connection.close, and accepted messages are flushed. Further calls wait for the first.
 func (b *Broker) Close() error {
 	if b.closing.Swap(true) {
+		<-b.closed
 		return nil
 	}
+	defer close(b.closed)
 	b.groups.closing.Store(true)
 	b.stop()
 	for _, l := range b.sockets() {

@@ -22,8 +22,25 @@ import (
 var ErrNoQueue = errors.New("there is no such queue")
 
 // Deposit appends messages directly to their queues, in order and without routing, and waits until they are as safe as confirmed messages.
-// It returns the indexes of those that their queues rejected. If any of the queues does not exist, nothing is deposited.
+// It returns the indexes of those that their queues rejected. If any of the queues does not exist, or any properties are malformed,
+// nothing is deposited.
 func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused []int, err error) {
+	if err := b.cause(ctx, nil); err != nil {
+		return nil, err
+	}
+	for i := range list {
+		if len(list[i].Props) == 0 { // its export could not be imported
+			list[i].Props = new(protocol.PropertyList).Append(nil)
+		}
+		if _, err := protocol.ParseProperties(list[i].Props); err != nil {
+			return nil, fmt.Errorf("message %d: %w", i, err)
+		}
+	}
+	refused, err = b.deposit(ctx, list)
+	return refused, b.orClosed(err)
+}
+
+func (b *Broker) deposit(ctx context.Context, list []jsonline.Message) (refused []int, err error) {
 	env := b.env.Load()
 	if cleared, reason := env.Alarms.Cleared(); cleared != nil {
 		select {
@@ -67,7 +84,7 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 	if err := d.door.Flush(); err != nil {
 		return nil, err
 	}
-	return d.wait(ctx, len(list))
+	return d.wait(ctx, b.closed, len(list))
 }
 
 // fitOldFormat removes what a record before format.V3 cannot hold. The export may come from a broker with a newer format.
@@ -157,12 +174,14 @@ func (d *depositor) settle(e *queue.Effect) {
 func (d *depositor) Room(queue.SessionKey, group.Waker) bool { return true }
 
 // wait waits until all messages are answered, and returns the indexes of the rejected ones.
-func (d *depositor) wait(ctx context.Context, count int) (refused []int, err error) {
+func (d *depositor) wait(ctx context.Context, closed <-chan struct{}, count int) (refused []int, err error) {
 	if count == 0 {
 		return nil, nil
 	}
 	select {
 	case <-d.answered:
+	case <-closed:
+		return nil, ErrClosed
 	case <-ctx.Done():
 		return nil, fmt.Errorf("not all messages were confirmed: %w", context.Cause(ctx))
 	}

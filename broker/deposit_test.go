@@ -40,3 +40,33 @@ func TestADepositKeepsToTheOldFormat(t *testing.T) {
 		t.Errorf("%+v, %v", stored.Head, err)
 	}
 }
+
+// TestADepositThatMustFailStoresNothing: malformed properties would break every consumer of the queue.
+func TestADepositThatMustFailStoresNothing(t *testing.T) {
+	p := startPayer(t)
+	p.call("guest", "PUT", "/queues/%2F/q", `{"durable":true}`)
+	list := []jsonline.Message{{VHost: "/", Queue: "q"}, {VHost: "/", Queue: "q", Message: records.Message{Props: []byte{255, 0, 9}}}}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := p.Deposit(ended, list[:1]); !errors.Is(err, context.Canceled) {
+		t.Errorf("with a context that has ended: %v", err)
+	}
+	if _, err := p.Deposit(t.Context(), list); err == nil {
+		t.Error("malformed properties were accepted")
+	}
+	if _, lines := p.try("guest", "GET", "/queues/%2F/q/messages/export", ""); len(lines) > 0 {
+		t.Errorf("the queue has %s", lines)
+	}
+}
+
+func TestADepositWithoutPropertiesCanBeExportedAndRead(t *testing.T) {
+	p := startPayer(t)
+	p.call("guest", "PUT", "/queues/%2F/q", `{"durable":true}`)
+	if _, err := p.Deposit(t.Context(), []jsonline.Message{{VHost: "/", Queue: "q"}}); err != nil {
+		t.Fatal(err)
+	}
+	_, line := p.try("guest", "GET", "/queues/%2F/q/messages/export", "")
+	if _, err := jsonline.Parse(line); err != nil {
+		t.Error(err)
+	}
+}

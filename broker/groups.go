@@ -232,7 +232,7 @@ func (g *groups) refused(of uint64, id queue.ID) uint64 {
 }
 
 // awaitApplied waits until every group has applied all commands submitted so far.
-func (g *groups) awaitApplied(ctx context.Context) error {
+func (g *groups) awaitApplied(ctx context.Context, closed <-chan struct{}) error {
 	open := *g.open.Load()
 	applied := make(chan struct{}, len(open))
 	for _, opened := range open {
@@ -243,6 +243,8 @@ func (g *groups) awaitApplied(ctx context.Context) error {
 	for range open {
 		select {
 		case <-applied:
+		case <-closed: // a closed group does not answer
+			return ErrClosed
 		case <-ctx.Done():
 			return ctx.Err()
 		}

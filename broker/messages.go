@@ -81,6 +81,7 @@ type Received struct {
 	Message
 	Redelivered bool
 
+	broker  *Broker
 	tag     uint64
 	conn    *ownConn
 	settled atomic.Bool
@@ -103,7 +104,7 @@ func (b *Broker) ReceiveMessage(ctx context.Context, vhost, queue string) (*Rece
 	}
 	r := &Received{
 		Message:     Message{c.vhost, string(d.Exchange), string(d.RoutingKey), d.Properties.Decode(), d.Body},
-		Redelivered: d.Redelivered, tag: d.DeliveryTag, conn: c, last: make(chan error, 1),
+		Redelivered: d.Redelivered, broker: b, tag: d.DeliveryTag, conn: c, last: make(chan error, 1),
 	}
 	go func() { // the connection must be read, also when the broker stops
 		_, err := c.Next()
@@ -151,6 +152,14 @@ func (b *Broker) cause(ctx context.Context, err error) error {
 	return cmp.Or(ctx.Err(), err)
 }
 
+// orClosed replaces an error with ErrClosed if the broker is closing.
+func (b *Broker) orClosed(err error) error {
+	if err != nil && b.closing.Load() {
+		return ErrClosed
+	}
+	return err
+}
+
 // ErrSettled is returned for a message that is already settled.
 var ErrSettled = errors.New("the message is settled already")
 
@@ -166,6 +175,11 @@ func (r *Received) settle(how protocol.Method) error {
 	if r.settled.Swap(true) {
 		return ErrSettled
 	}
+	return r.broker.orClosed(r.sendLast(how))
+}
+
+// sendLast sends a method, and closes the connection gracefully.
+func (r *Received) sendLast(how protocol.Method) error {
 	if err := r.conn.Send(client.Channel, how); err != nil {
 		return err
 	}
