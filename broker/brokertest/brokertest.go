@@ -38,6 +38,7 @@ type Broker struct {
 	broker   *broker.Broker
 	user     *url.Userinfo
 	vhost    string
+	measures bool // it has a memory limit, and so sets the memory alarm itself
 	closed   atomic.Bool
 	nackNext atomic.Int64
 }
@@ -72,7 +73,8 @@ func WithAPI() Option {
 	return func(w *startOptions) { w.config.Management = []listen.Spec{{Address: "127.0.0.1:0"}} }
 }
 
-// WithConfig calls change with the broker's configuration before the start, for settings that have no option of their own.
+// WithConfig calls change with the broker's configuration before the start, for settings that have no option of their own. Start
+// overwrites Wrap, Nack and Fatal.
 func WithConfig(change func(*broker.Config)) Option {
 	return func(w *startOptions) { change(&w.config) }
 }
@@ -96,12 +98,15 @@ func Start(t testing.TB, options ...Option) *Broker {
 	c.Fatal = func(err error) { t.Errorf("the broker cannot go on: %v", err) }
 	if w.clock != nil {
 		c.Clock = w.clock.milliseconds
+		if c.Clock() < 0 {
+			t.Fatalf("the clock shows %v: nothing would expire before 1970", w.clock.Now())
+		}
 	}
 	started, err := broker.Start(context.Background(), *c)
 	if err != nil {
 		t.Fatalf("starting a broker: %v", err)
 	}
-	b.broker = started
+	b.broker, b.measures = started, c.MemoryLimit > 0
 	if w.clock != nil {
 		w.clock.follow(b)
 	}
@@ -162,5 +167,12 @@ func (b *Broker) nack() bool {
 	}
 }
 
-// Block raises or clears the memory alarm. While it is raised, a client that publishes receives connection.blocked and waits.
-func (b *Broker) Block(blocked bool) { b.broker.Alarms().Set(limits.Memory, blocked) }
+// Block raises or clears the memory alarm. While it is raised, a client that publishes receives connection.blocked and waits. The broker
+// does not read from that client, so it may notice only after the alarm that the connection was dropped.
+func (b *Broker) Block(blocked bool) {
+	b.t.Helper()
+	if b.measures {
+		b.t.Fatalf("Block needs a broker without a MemoryLimit: this one would undo it within a second")
+	}
+	b.broker.Alarms().Set(limits.Memory, blocked)
+}

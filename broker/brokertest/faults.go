@@ -3,49 +3,63 @@ package brokertest
 import (
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // faults holds the injected connection faults.
 type faults struct {
-	refuse atomic.Bool
-	delay  atomic.Int64 // nanoseconds
-
-	mu   sync.Mutex // guards what follows
-	open map[*faulty]struct{}
+	mu      sync.Mutex // guards what follows
+	open    map[*faulty]struct{}
+	refuse  bool
+	delay   time.Duration
+	changed chan struct{} // closed when delay is set
 }
 
-func newFaults() *faults { return &faults{open: map[*faulty]struct{}{}} }
+func newFaults() *faults {
+	return &faults{open: map[*faulty]struct{}{}, changed: make(chan struct{})}
+}
 
 // faulty is a connection that may be delayed or cut.
 type faulty struct {
-	net.Conn
+	*watched
 	faults *faults
 	closed chan struct{}
 	once   sync.Once
 }
 
-func (f *faults) wrap(conn net.Conn) net.Conn {
-	if f.refuse.Load() {
-		return nil
-	}
-	c := &faulty{Conn: conn, faults: f, closed: make(chan struct{})}
+func (f *faults) wrap(conn *watched) net.Conn {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.refuse {
+		return nil
+	}
+	c := &faulty{watched: conn, faults: f, closed: make(chan struct{})}
 	f.open[c] = struct{}{}
 	return c
 }
 
 // Write implements net.Conn.
 func (c *faulty) Write(b []byte) (int, error) {
-	if d := c.faults.delay.Load(); d > 0 {
+	c.awaitDelay()
+	return c.watched.Write(b)
+}
+
+// awaitDelay waits for the delay, which may change meanwhile.
+func (c *faulty) awaitDelay() {
+	for began := time.Now(); ; {
+		c.faults.mu.Lock()
+		left, changed := c.faults.delay-time.Since(began), c.faults.changed
+		c.faults.mu.Unlock()
+		if left <= 0 {
+			return
+		}
 		select {
-		case <-time.After(time.Duration(d)):
+		case <-time.After(left):
+		case <-changed:
 		case <-c.closed: // Close does not wait for the delay
+			return
 		}
 	}
-	return c.Conn.Write(b)
 }
 
 // Close implements net.Conn.
@@ -68,9 +82,12 @@ func (f *faults) drop(wanted func(net.Conn) bool) (n int) {
 	}
 	f.mu.Unlock()
 	for _, c := range list {
+		if !c.ended.Load() {
+			n++
+		}
 		_ = c.Close() // it may already be closed
 	}
-	return len(list)
+	return n
 }
 
 // DropConnections cuts all connections, as a network failure would, and returns their number.
@@ -81,15 +98,29 @@ func (f *faults) DropConnection(from net.Addr) bool {
 	return f.drop(func(c net.Conn) bool { return c.RemoteAddr().String() == from.String() }) > 0
 }
 
-// Connections returns the number of open connections.
-func (f *faults) Connections() int {
+// Connections returns the number of open connections. One whose client has received connection.close-ok is not among them.
+func (f *faults) Connections() (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.open)
+	for c := range f.open {
+		if !c.ended.Load() {
+			n++
+		}
+	}
+	return n
 }
 
 // Refuse sets whether the broker closes every new connection immediately. Existing connections are unaffected.
-func (f *faults) Refuse(refuse bool) { f.refuse.Store(refuse) }
+func (f *faults) Refuse(refuse bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.refuse = refuse
+}
 
-// Delay makes the broker wait for d before every write to a client. 0 is no delay.
-func (f *faults) Delay(d time.Duration) { f.delay.Store(int64(d)) }
+// Delay makes the broker wait for d before every write to a client. 0 is no delay. It also applies to writes that are already waiting.
+func (f *faults) Delay(d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	close(f.changed)
+	f.delay, f.changed = d, make(chan struct{})
+}

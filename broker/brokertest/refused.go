@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -22,7 +23,7 @@ type Refusal struct {
 }
 
 // Refused returns the messages that the broker has not accepted since it started, in the order in which it reported them. A refusal is
-// listed before the client receives it.
+// listed before the client receives it. It sees neither failed transactions nor connections with TLS or the PROXY protocol.
 func (b *Broker) Refused() []Refusal {
 	b.refusals.mu.Lock()
 	defer b.refusals.mu.Unlock()
@@ -43,13 +44,14 @@ func (r *refusals) note(one Refusal, why string) {
 }
 
 // watch wraps a connection to parse its traffic in both directions.
-func (r *refusals) watch(conn net.Conn) net.Conn {
+func (r *refusals) watch(conn net.Conn) *watched {
 	return &watched{Conn: conn, refusals: r, client: frames{skip: protocol.ProtocolHeaderSize}, channels: map[uint16]*watchedChannel{}}
 }
 
 type watched struct {
 	net.Conn
 	refusals *refusals
+	ended    atomic.Bool // the broker has sent connection.close-ok
 
 	mu             sync.Mutex // guards what follows: reads and writes are concurrent
 	client, broker frames
@@ -123,6 +125,8 @@ func (w *watched) fromBroker(f protocol.Frame) {
 	switch m := said.(type) {
 	case *protocol.ConnectionClose:
 		w.closed(m.ClassID, m.MethodID, m.ReplyCode, m.ReplyText)
+	case *protocol.ConnectionCloseOk:
+		w.ended.Store(true)
 	case *protocol.ChannelClose:
 		w.closed(m.ClassID, m.MethodID, m.ReplyCode, m.ReplyText)
 	case *protocol.BasicReturn:
