@@ -3,6 +3,8 @@ package broker_test
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -69,6 +71,20 @@ func TestCallsEndWithTheBroker(t *testing.T) {
 		}
 		if err := r.Ack(); !errors.Is(err, broker.ErrClosed) {
 			t.Errorf("Ack: %v", err)
+		}
+	}
+}
+
+// TestAGroupThatDoesNotAnswerShowsNoEmptyPage, which a client would ask for again and again.
+func TestAGroupThatDoesNotAnswerShowsNoEmptyPage(t *testing.T) {
+	b := start(t, func(c *broker.Config) { c.Definitions = []byte(`{"queues":[{"vhost":"/","name":"q","durable":true}]}`) })
+	within(t, "closing", closing(b))
+	for _, path := range []string{"/api/queues/%2F/q/messages", "/api/queues/%2F/q/deaths"} {
+		r, answer := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder()
+		r.RemoteAddr = "127.0.0.1:0"
+		r.SetBasicAuth(b.Operator())
+		if b.API().ServeHTTP(answer, r); answer.Code != http.StatusServiceUnavailable {
+			t.Errorf("%s: %d %s", path, answer.Code, answer.Body)
 		}
 	}
 }

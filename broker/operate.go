@@ -116,6 +116,9 @@ func (b *Broker) importFile(ctx context.Context, f Definitions) error {
 
 // CallAPI makes an in-process request to the HTTP API as the [Broker.Operator], and returns the status and body of the response. path begins with /api.
 func (b *Broker) CallAPI(ctx context.Context, method, path string, body []byte) (status int, said string, err error) {
+	if b.closing.Load() {
+		return 0, "", ErrClosed
+	}
 	r, err := http.NewRequestWithContext(ctx, method, path, bytes.NewReader(body))
 	if err != nil {
 		return 0, "", err

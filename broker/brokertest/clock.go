@@ -13,7 +13,7 @@ type Clock struct {
 	brokers []*Broker
 }
 
-// NewClock returns a clock that is stopped at now, which must not be before 1970.
+// NewClock returns a clock that is stopped at now. Expiry needs a time from 1970 on.
 func NewClock(now time.Time) *Clock { return &Clock{now: now} }
 
 // Now returns the clock's current time.

@@ -48,31 +48,39 @@ func TestLiftingADelayReleasesAWaitingWrite(t *testing.T) {
 	}
 }
 
-func TestWhatCannotWorkFailsTheTest(t *testing.T) {
-	for want, misuse := range map[string]func(testing.TB){
-		"the broker is closed": func(t testing.TB) {
-			b := brokertest.Start(t)
-			channel(t, dial(t, b), "q", nil)
-			b.Close()
-			b.Messages("q")
-		},
-		"before 1970": func(t testing.TB) { brokertest.Start(t, brokertest.WithClock(brokertest.NewClock(time.Time{}))) },
-		"MemoryLimit": func(t testing.TB) {
-			brokertest.Start(t, brokertest.WithConfig(func(c *broker.Config) { c.MemoryLimit = 1 << 40 })).Block(true)
-		},
-	} {
-		own, ended := &failing{TB: t}, make(chan struct{})
-		go func() {
-			defer close(ended)
-			misuse(own)
-		}()
-		select {
-		case <-ended:
-			if !strings.Contains(own.why, want) {
-				t.Errorf("it says %q, not %q", own.why, want)
-			}
-		case <-time.After(patience):
-			t.Errorf("it hangs instead of saying %q", want)
+func TestLookingIntoAClosedBrokerFailsTheTest(t *testing.T) {
+	own, ended := &failing{TB: t}, make(chan struct{})
+	b := brokertest.Start(own)
+	channel(t, dial(t, b), "q", nil)
+	b.Close()
+	go func() {
+		defer close(ended)
+		b.Messages("q")
+	}()
+	select {
+	case <-ended:
+		if !strings.Contains(own.why, "the broker is closed") {
+			t.Errorf("it says %q", own.why)
 		}
+	case <-time.After(patience):
+		t.Error("it hangs")
+	}
+}
+
+// logging keeps the formats of what a test logs.
+type logging struct {
+	testing.TB
+	said string
+}
+
+func (l *logging) Logf(format string, _ ...any) { l.said += format }
+
+// TestWhatWorksOnlyInPartIsLogged: tests that were written for the first release must not fail for it.
+func TestWhatWorksOnlyInPartIsLogged(t *testing.T) {
+	own := &logging{TB: t}
+	limit := brokertest.WithConfig(func(c *broker.Config) { c.MemoryLimit = 1 << 40 })
+	brokertest.Start(own, brokertest.WithClock(brokertest.NewClock(time.Time{})), limit).Block(true)
+	if !strings.Contains(own.said, "before 1970") || !strings.Contains(own.said, "MemoryLimit") {
+		t.Errorf("it says %q", own.said)
 	}
 }

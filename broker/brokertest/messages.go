@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"time"
-
-	"github.com/warrenmq/warren/broker"
 )
 
 // Message is a message in a queue.
@@ -91,9 +89,6 @@ func (b *Broker) queuePath(queue string) string {
 func (b *Broker) call(method, path string, body []byte, into any) {
 	b.t.Helper()
 	status, said, err := b.broker.CallAPI(context.Background(), method, path, body) // not the test's context, which is cancelled during cleanup
-	if b.closed.Load() {                                                            // its queues answer with empty pages that never end
-		err = broker.ErrClosed
-	}
 	if err != nil || status/100 != 2 {
 		b.t.Fatalf("%s %s: %d %s %v", method, path, status, said, err)
 	}

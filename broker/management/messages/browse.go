@@ -155,7 +155,11 @@ func (s *API) look(ctx context.Context, asked *browseAsked, visit func(*browse.M
 	if err != nil {
 		return nil, err
 	}
+	from := search.End
 	err = search.Next(ctx, s.Clock(), time.Now().Add(cluster.SearchTime), visit)
+	if err != nil && search.End == from { // a client would ask for the same empty page for ever
+		return nil, api.ErrSilent
+	}
 	err = cmp.Or(err, search.Why)
 	if err != nil && search.Follows { // the leader's copy may be readable
 		return nil, api.ErrSilent
