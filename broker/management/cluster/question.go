@@ -29,10 +29,28 @@ const (
 	privateMax  = 512 << 20       // the same for a Private question: a message cannot be split, and grows with each encoding
 )
 
-// peers tracks the nodes that are temporarily skipped after a timeout. It is safe for concurrent use.
+// openMax is how many quick questions are open with one node at a time. Further ones wait here, because a node refuses more than 32 from all
+// its peers together, and its numbers would then be missing.
+const openMax = 4
+
+// peers tracks the open questions, and the nodes that are temporarily skipped after a timeout. It is safe for concurrent use.
 type peers struct {
 	mu    sync.Mutex // guards what follows
 	until map[uint64]time.Time
+	open  map[uint64]chan struct{}
+}
+
+// turns returns the semaphore for the quick questions to a node.
+func (p *peers) turns(node uint64) chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open == nil {
+		p.open = map[uint64]chan struct{}{}
+	}
+	if p.open[node] == nil {
+		p.open[node] = make(chan struct{}, openMax)
+	}
+	return p.open[node]
 }
 
 func (p *peers) inBackoff(node uint64, now time.Time) bool {
@@ -114,7 +132,16 @@ func (q *Question[A, R]) Of(ctx context.Context, node uint64, args A) (said R, e
 	if node == s.Nodes.Self {
 		return q.answer(ctx, args)
 	}
-	if s.peers.inBackoff(node, time.Now()) {
+	if q.time <= NodeTime { // a search or a command would hold up the others
+		turns := s.peers.turns(node)
+		select {
+		case turns <- struct{}{}:
+			defer func() { <-turns }()
+		case <-ctx.Done():
+			return said, ErrNoAnswer
+		}
+	}
+	if s.peers.inBackoff(node, time.Now()) { // after the wait, so that one timeout ends it for all
 		return said, ErrNoAnswer
 	}
 	asked, err := json.Marshal(envelope[any]{q.name, args})

@@ -3,7 +3,10 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -37,5 +40,41 @@ func TestALargeMessageFitsIntoAnAnswer(t *testing.T) {
 		if _, ok := s.Answer(ctx, fmt.Appendf(nil, `{"ask":%q,"args":%d}`, name, q.ID)); ok != want {
 			t.Errorf("%s: answered is %v, want %v", name, ok, want)
 		}
+	}
+}
+
+// TestABurstOfQuestionsIsAnswered by a node that takes only so many at a time. If it hangs, the whole burst waits for one timeout.
+func TestABurstOfQuestionsIsAnswered(t *testing.T) {
+	const burst = 300
+	for takes, want := range map[time.Duration]int32{time.Millisecond: burst, time.Hour: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			var open, answered atomic.Int32
+			s := NewSelf(Broker{Logger: zerolog.Nop()})
+			s.Nodes.Ask = func(ctx context.Context, _ uint64, _ []byte) ([]byte, error) {
+				defer open.Add(-1)
+				if open.Add(1) > 32 {
+					return nil, ErrNoAnswer
+				}
+				select {
+				case <-time.After(takes):
+					return []byte("1"), nil
+				case <-ctx.Done():
+					return nil, ErrNoAnswer
+				}
+			}
+			began := time.Now()
+			var asking TaskGroup
+			for range burst {
+				asking.Go(func() {
+					if _, err := s.askEntry.Of(t.Context(), 2, 1); err == nil {
+						answered.Add(1)
+					}
+				})
+			}
+			asking.Wait()
+			if answered.Load() != want || time.Since(began) > NodeTime {
+				t.Errorf("%d answers after %v, want %d", answered.Load(), time.Since(began), want)
+			}
+		})
 	}
 }
