@@ -1,11 +1,17 @@
 package management
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
@@ -109,4 +115,54 @@ func TestAHealthCheckNamesNoQueuesOfOtherTenants(t *testing.T) {
 			t.Errorf("%s: %d %s", user, r.status, r.body)
 		}
 	}
+}
+
+// movingQueue returns the API of node 1, and the leader of a queue that has as many messages on a node as the node's number. Node 3 is alive.
+func movingQueue(t *testing.T) (*world, *atomic.Uint64) {
+	a, b := threeNodes(t)
+	leader := &atomic.Uint64{}
+	for _, w := range []*world{a, b} {
+		w.do(201, "PUT", "/queues/%2F/q", "")
+		w.send(w.client("guest", "/"), "q", int(w.Nodes.Self), nil)
+		w.Groups = func() []*group.Group { return map[uint64][]*group.Group{w.Nodes.Self: {w.groups.one}}[leader.Load()] }
+	}
+	a.Nodes.Nodes = func() []cluster.Node {
+		return []cluster.Node{{ID: 1, Alive: true}, {ID: 2, Alive: true}, {ID: 3, Alive: true}}
+	}
+	ask, id := a.Nodes.Ask, func(w *world) []byte { return fmt.Append(nil, w.AllQueues()[0].ID) }
+	a.Nodes.Ask = func(ctx context.Context, node uint64, question []byte) ([]byte, error) { // the worlds do not share their metadata
+		said, err := ask(ctx, node, bytes.ReplaceAll(question, id(a), id(b)))
+		return bytes.ReplaceAll(said, id(b), id(a)), err
+	}
+	a.Nodes.Leader = func(uint64) uint64 { return leader.Load() }
+	a.Nodes.Members = func(uint64) []uint64 { return []uint64{1, 2, 3} }
+	return a, leader
+}
+
+func TestALeaderElectedDuringARequestIsAsked(t *testing.T) {
+	for _, next := range []uint64{1, 2} {
+		a, leader := movingQueue(t)
+		leader.Store(3)
+		ask := a.Nodes.Ask
+		a.Nodes.Ask = func(ctx context.Context, node uint64, question []byte) ([]byte, error) {
+			leader.Store(next)
+			return ask(ctx, node, question)
+		}
+		if got := at(a.get("/queues/%2F/q"), "messages"); got != float64(next) {
+			t.Errorf("with leader %d: %v messages", next, got)
+		}
+	}
+}
+
+func TestAThawedLeaderDoesNotShowItsOldLength(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, leader := movingQueue(t)
+		leader.Store(1)
+		thawed := time.Now()
+		a.Nodes.Thawed = func(within time.Duration) bool { return time.Since(thawed) < within }
+		time.AfterFunc(100*time.Millisecond, func() { leader.Store(2) })
+		if got := at(a.get("/queues/%2F/q"), "messages"); got != 2.0 {
+			t.Errorf("%v messages", got)
+		}
+	})
 }

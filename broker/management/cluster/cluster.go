@@ -147,3 +147,14 @@ const thawTime = time.Second
 // TakesOrders reports whether this node executes operator commands relayed by other nodes. It does not right after a freeze: the queued
 // commands would all run at once, in any order, including those that the sender has abandoned.
 func (c *Cluster) TakesOrders() bool { return c.Thawed == nil || !c.Thawed(thawTime) }
+
+// AwaitThaw waits if this node has just resumed from a freeze: it may not know yet that other nodes lead its groups.
+func (c *Cluster) AwaitThaw(ctx context.Context) {
+	if c.TakesOrders() {
+		return
+	}
+	select {
+	case <-time.After(thawTime):
+	case <-ctx.Done():
+	}
+}

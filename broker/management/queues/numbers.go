@@ -32,6 +32,7 @@ type queuesAsked struct {
 
 // queuesHere describes queues that are led here.
 func (s *API) queuesHere(ctx context.Context, asked queuesAsked) (map[uint64]api.Object, error) {
+	s.Nodes.AwaitThaw(ctx)
 	queues := s.QueuesByID(asked.IDs)
 	objects := map[uint64]api.Object{}
 	numbers := s.askQueueNumbers(ctx, queues, asked.Detail)
@@ -70,6 +71,8 @@ func (s *API) describe(o api.Object, q *topology.Queue, n *queueNumbers, detail 
 // describeAll adds the statistics from the queues' leaders to queue objects, asking each node once. Objects whose nodes do not answer stay unchanged.
 func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, detail int, sessions map[uint64]session.Info) {
 	s, a := q.API, history.AgesOf(q.HTTP.URL.RawQuery)
+	s.Nodes.AwaitThaw(q.Context())
+	led := s.Groups()
 	numbers := s.askQueueNumbers(q.Context(), queues, detail)
 	elsewhere := map[uint64]int{} // indexes of the queues that are not led here
 	for i, one := range queues {
@@ -84,11 +87,14 @@ func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, de
 		}
 	}
 	lives := s.Others()
+	newHere := func(id uint64) bool {
+		return !slices.ContainsFunc(led, func(g *group.Group) bool { return g.ID == id })
+	}
 	ask := func(whom func(group uint64) []uint64) {
 		questions := map[uint64]queuesAsked{}
 		for id, i := range elsewhere {
 			for _, node := range whom(queues[i].Group) {
-				if slices.Contains(lives, node) {
+				if slices.Contains(lives, node) || node == s.Nodes.Self && newHere(queues[i].Group) {
 					questions[node] = queuesAsked{append(questions[node].IDs, id), detail, q.HTTP.URL.RawQuery}
 				}
 			}
@@ -103,10 +109,7 @@ func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, de
 		}
 	}
 	ask(func(group uint64) []uint64 { return []uint64{s.Nodes.Leader(group)} })
-	ask(func(group uint64) []uint64 { // the leader may have moved: ask the other members
-		leader := s.Nodes.Leader(group)
-		return slices.DeleteFunc(slices.Clone(s.Nodes.Members(group)), func(node uint64) bool { return node == leader })
-	})
+	ask(s.Nodes.Members) // any of them may have become the leader meanwhile
 }
 
 // countAsked asks a node for one counter of the listed queues, or of all queues.
