@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/warrenmq/warren/broker/management/queues"
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -52,4 +54,21 @@ func TestAnOrderOfManyQueues(t *testing.T) {
 	w.do(204, "DELETE", "/queues/%2F/q0000", "")
 	fill("q0001", 4)
 	first("q0001")
+}
+
+func TestABusyGroupDoesNotEmptyTheOverview(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.do(201, "PUT", "/queues/%2F/q", "")
+		w.send(w.client("guest", "/"), "q", 3, nil)
+		w.history.Sample(t.Context())
+		busy := make(chan struct{})
+		w.must(w.groups.one.Do(func(*queue.Set) { <-busy }))
+		w.now.Add(5000)
+		w.history.Sample(t.Context())
+		close(busy)
+		if got := at(w.get("/overview"), "queue_totals", "messages"); got != 3.0 {
+			t.Errorf("%v messages", got)
+		}
+	})
 }

@@ -24,6 +24,7 @@ type Sampler struct {
 	self   *cluster.Self
 	before func(context.Context)
 	open   openFiles
+	held   [lengths]int64 // of all queues, in the last round that all groups answered. owner: Sample
 
 	total       *stats.Table[string] // of the node: counts, lengths, churn
 	vhostCounts *stats.Table[string]
@@ -111,14 +112,14 @@ func (s *Sampler) tidy(ctx context.Context) {
 func (s *Sampler) Sample(ctx context.Context) {
 	now := s.self.Clock()
 	s.tidy(ctx)
-	totals := [lengths]int64{}
 	if all, whole := s.queueNumbers(ctx); whole {
+		s.held = [lengths]int64{}
 		byVHost := s.sampleQueues(now, all)
 		s.vhostLengths.Sample(now, func(record func(string, []int64)) {
 			for name, l := range byVHost {
 				record(name, l[:])
 				for i, n := range l {
-					totals[i] += n
+					s.held[i] += n
 				}
 			}
 		})
@@ -139,7 +140,7 @@ func (s *Sampler) Sample(ctx context.Context) {
 	})
 	s.total.Sample(now, func(record func(string, []int64)) {
 		c := board.Total()
-		record(thisNode, append(append(counted(nil, &c), totals[:]...), churn(&board.Churn)...))
+		record(thisNode, append(append(counted(nil, &c), s.held[:]...), churn(&board.Churn)...))
 	})
 	s.confirms.Sample(now, func(record func(string, []int64)) {
 		buckets, _ := board.Confirms.Load()
