@@ -189,16 +189,12 @@ func (v View) Rate(i int) float64 {
 	if n < 2 {
 		return 0
 	}
-	first, previous, last := v.rows[0], v.rows[n-2], v.rows[n-1]
-	before, _ := v.At(i, max(last.ms-intervalMs, first.ms))
-	span := min(intervalMs, last.ms-first.ms)
-	if last.ms-previous.ms < 2*intervalMs { // the sampler is never quite on time
-		before, span = previous.values[i], last.ms-previous.ms
-	}
+	previous, last := v.rows[n-2], v.rows[n-1]
+	span := last.ms - previous.ms
 	if span <= 0 {
 		return 0
 	}
-	return float64(last.values[i]-before) * 1000 / float64(span)
+	return float64(last.values[i]-previous.values[i]) * 1000 / float64(span)
 }
 
 // Sample is a number at a time.

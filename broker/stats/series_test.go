@@ -156,3 +156,13 @@ func TestThingsThatWereAlike(t *testing.T) {
 		}
 	}
 }
+
+func TestMissedSamplesDoNotRaiseARate(t *testing.T) {
+	c := &clock{Table: NewTable[string](false)}
+	c.tick(0)
+	c.now += 3 * intervalMs
+	c.tick(200)
+	if rate := c.View("x").Rate(0); rate != 10 {
+		t.Errorf("rate %v, want 10", rate)
+	}
+}
