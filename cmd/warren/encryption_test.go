@@ -350,3 +350,20 @@ func TestOldMessagesAreSealedAnew(t *testing.T) {
 	p = run(t, dir, "--data-dir", data, "--encryption-key-file", key)
 	wantSecrets(t, p.in("sealed"), map[string]int{"quorum": in["quorum"], "dead": in["dead"]})
 }
+
+func TestAClosedVHostIsNotNamedToOtherTenants(t *testing.T) {
+	dir := t.TempDir()
+	data := filepath.Join(dir, "data")
+	p := run(t, dir, "--data-dir", data, "--encryption-key-file", newKey(t, 1))
+	sealedVHost(t, data)
+	command(t, "ctl", "--data-dir", data, "clear_permissions", "-p", "sealed", "guest")
+	p.stop()
+	p = run(t, dir, "--data-dir", data, "--management-listen", "127.0.0.1:0")
+	eventually(t, "the vhost is closed", func() bool { status, _ := p.ask("/health/checks/virtual-hosts"); return status == 503 })
+	for tag, named := range map[string]bool{"management": false, "monitoring": true} {
+		command(t, "ctl", "--data-dir", data, "set_user_tags", "guest", tag)
+		if status, body := p.ask("/health/checks/virtual-hosts"); status != 503 || strings.Contains(body, "sealed") != named {
+			t.Errorf("%s: %d %s", tag, status, body)
+		}
+	}
+}

@@ -148,10 +148,19 @@ func (q *request) aliveness() (*api.Answer, error) {
 	return q.check(!q.Keys.IsClosed(q.Catalog.VHost(q.Values["vhost"])), "the virtual host is down: it is encrypted, and its key is not available", nil)
 }
 
-// checkVHosts fails if an encrypted vhost is closed on this node.
+// checkVHosts fails if an encrypted vhost is closed on this node. It names only those that the user may see.
 func (q *request) checkVHosts() (*api.Answer, error) {
 	closed := q.Keys.ClosedVHosts()
-	return q.check(len(closed) == 0, "Some virtual hosts are down", api.Object{"virtual-hosts": closed})
+	if len(closed) == 0 {
+		return q.fine()
+	}
+	named := []string{}
+	for _, v := range q.Visible(api.VHostMonitor) {
+		if slices.Contains(closed, v.Name) {
+			named = append(named, v.Name)
+		}
+	}
+	return nil, failed("Some virtual hosts are down", api.Object{"virtual-hosts": named})
 }
 
 func (q *request) checkThisNode() (*api.Answer, error) {
