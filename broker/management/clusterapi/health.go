@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/warrenmq/warren/broker/english"
@@ -198,8 +199,8 @@ func (q *request) checkReady() (*api.Answer, error) {
 	return q.checkConnections()
 }
 
-// checkTarget fails if the cluster has fewer nodes than its target size, or a group has fewer members than these nodes allow. For groups
-// with a member on this node, only voters count. A forgotten node remains a voter until it is replaced, but does not count.
+// checkTarget fails if the cluster has fewer nodes than its target size, or a group has fewer members than these nodes allow. Only
+// voters count, where this node or the leader reports them. A forgotten node remains a voter until it is replaced, but does not count.
 func (q *request) checkTarget() (*api.Answer, error) {
 	nodes, online, belongs := q.Nodes.Nodes(), 0, map[uint64]bool{}
 	for _, n := range nodes {
@@ -220,12 +221,16 @@ func (q *request) checkTarget() (*api.Answer, error) {
 	for _, g := range q.Nodes.Groups() {
 		voters[g.Group] = g.Voters
 	}
+	elsewhere := sync.OnceValue(q.votersElsewhere)
 	small := []api.Object{}
 	wanted := q.Nodes.Wanted()
 	for _, id := range slices.Sorted(maps.Keys(wanted)) {
 		w := wanted[id]
 		holders, here := voters[id]
-		if !here {
+		if !here && !w.Short(len(w.Members)) {
+			holders = elsewhere()[id]
+		}
+		if !here && holders == nil {
 			holders = w.Members
 		}
 		members := len(slices.DeleteFunc(slices.Clone(holders), func(node uint64) bool { return !belongs[node] }))
@@ -235,4 +240,17 @@ func (q *request) checkTarget() (*api.Answer, error) {
 	}
 	more["groups"] = small
 	return q.check(len(small) == 0, fmt.Sprintf("target size not reached: %s fewer members than there are nodes for", english.Count(len(small), "group has", "groups have")), more)
+}
+
+// votersElsewhere returns the voters of groups, as their leaders on other nodes report them.
+func (q *request) votersElsewhere() map[uint64][]uint64 {
+	voters := map[uint64][]uint64{}
+	for node, groups := range q.askGroups.All(q.Context(), struct{}{}) {
+		for _, g := range groups {
+			if g.Leader == node {
+				voters[g.Group] = g.Voters
+			}
+		}
+	}
+	return voters
 }

@@ -182,3 +182,16 @@ func TestAnEarlierRecoveryIsNotTakenForThisOne(t *testing.T) {
 		t.Errorf("it is about to go on: %q", said)
 	}
 }
+
+func TestANodeOutsideAGroupCountsOnlyItsVoters(t *testing.T) {
+	members := []uint64{2, 3, 4}
+	for voters, reached := range map[int]bool{2: false, 3: true} {
+		c := scene{
+			nodes: []uint64{1, 2, 3, 4}, wish: cluster.GroupWish{Members: members, Size: 3, Reachable: 3},
+			said: map[uint64]cluster.GroupMember{2: {Leader: 2, Voters: members[:voters]}},
+		}
+		if said := refusal(c.request(t).checkTarget()); (said == "") != reached {
+			t.Errorf("with %d voters: %q", voters, said)
+		}
+	}
+}
