@@ -107,6 +107,7 @@ func sameRequest(r *http.Request, before []*http.Request) error {
 type refusal struct {
 	status        int
 	title, reason string
+	body          []byte
 }
 
 func (r *refusal) Error() string {
@@ -257,7 +258,7 @@ func unauthorised(err error) bool {
 }
 
 func refused(code int, text []byte) error {
-	r := &refusal{status: code}
+	r := &refusal{status: code, body: text}
 	var body struct {
 		Error  string
 		Reason any

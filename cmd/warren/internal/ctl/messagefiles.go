@@ -111,6 +111,11 @@ func importMessages(c *call) (output, error) {
 		fmt.Fprintln(c.Stderr, "Interrupted: waiting for the lines that are under way ...")
 	})()
 	said, err := c.client.stream(http.MethodPost, path, io.TeeReader(lines, shown))
+	var in importResult
+	if r, is := errors.AsType[*refusal](err); is && json.Unmarshal(r.body, &in) == nil {
+		shown.end()
+		in.listRefused(c.Stderr)
+	}
 	if err != nil {
 		if sent := lines.passed.Load(); sent > 0 && status(err) == 0 {
 			fmt.Fprintf(c.Stderr, "The import broke off after %s; it is not known how many are in their queues: see list_queues.\n", english.Count(sent, "line"))
@@ -118,20 +123,11 @@ func importMessages(c *call) (output, error) {
 		return output{}, noQueue(err)
 	}
 	defer said.Close()
-	var in struct {
-		Messages, Next int
-		Refused        []struct {
-			Line   int
-			Reason string
-		}
-	}
 	if err := json.NewDecoder(said).Decode(&in); err != nil {
 		return output{}, cutOff(err)
 	}
 	shown.end()
-	for _, r := range in.Refused {
-		fmt.Fprintf(c.Stderr, "line %d: %s\n", r.Line, r.Reason)
-	}
+	in.listRefused(c.Stderr)
 	if in.Next == 0 && lines.cut.Load() {
 		in.Next = int(lines.passed.Load()) + 1
 	}
@@ -144,6 +140,21 @@ func importMessages(c *call) (output, error) {
 		return output{}, fail(exitData, "%s, and %s", imported, refused)
 	}
 	return message("%s.", imported), nil
+}
+
+// importResult is the answer to an import, also to an interrupted one.
+type importResult struct {
+	Messages, Next int
+	Refused        []struct {
+		Line   int
+		Reason string
+	}
+}
+
+func (in *importResult) listRefused(to io.Writer) {
+	for _, r := range in.Refused {
+		fmt.Fprintf(to, "line %d: %s\n", r.Line, r.Reason)
+	}
 }
 
 // wholeLines is a reader that can be stopped at a line boundary, so that the broker reports a result for everything it was sent.

@@ -47,3 +47,13 @@ func TestPeekingAtAMessageWithoutProperties(t *testing.T) {
 		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
 	}
 }
+
+func TestAnInterruptedImportListsTheRefusedLines(t *testing.T) {
+	f := newFake(t, map[string]string{
+		"POST /api/messages/import": `503 {"error":"interrupted","reason":"no leader","next":9,"refused":[{"line":2,"reason":"too long"}]}`,
+	})
+	_, stderr, code := f.run(ownTool, "import_messages", os.DevNull)
+	if code == exitOK || !strings.Contains(stderr, "line 2: too long") || !strings.Contains(stderr, "no leader") {
+		t.Errorf("exit code %d, %s", code, stderr)
+	}
+}
