@@ -79,7 +79,7 @@ func (b *Broker) startMetrics(ctx context.Context) error {
 	b.metrics = metrics.New(metrics.Options{
 		Catalog: b.editor.Catalog, Registry: b.registry, Alarms: &b.alarms, Groups: b.groups.listLed, Authority: b.env.Load().Authority,
 		Storage: c.Storage, Settings: c.MetricsSettings, Logger: c.area("default"),
-		Limits: b.limits, Ways: b.routeStatuses(), Keys: b.keys, Usage: b.totals(), Unreachable: b.unreachable,
+		Limits: b.limits, Ways: b.routeStatuses(), Keys: b.keys, Usage: b.totals(), Unreachable: b.unreachable, AwaitThaw: b.nodes().AwaitThaw,
 		Identity: metrics.Identity{
 			Node: c.NodeName, Cluster: c.ClusterName, Version: c.Session.Version, Own: c.OwnVersion, DataDir: c.DataDir, Started: time.Now(),
 		},

@@ -59,7 +59,9 @@ type Options struct {
 	Identity
 	// Limits returns how much memory may be used and how much disk must be free, in bytes; 0: no limit.
 	Limits func() (memory, disk uint64)
-	Logger zerolog.Logger
+	// AwaitThaw waits until a node that was frozen knows which groups it still leads. Nil: it always does.
+	AwaitThaw func(context.Context)
+	Logger    zerolog.Logger
 }
 
 // Settings are the operator's settings.
@@ -183,6 +185,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
+	}
+	if s.AwaitThaw != nil {
+		s.AwaitThaw(r.Context())
 	}
 	select {
 	case s.turn <- struct{}{}:

@@ -3,9 +3,12 @@ package metrics
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -39,5 +42,18 @@ func TestQueuesAreCountedWhereTheyAreLed(t *testing.T) {
 	}
 	if sum != queues {
 		t.Errorf("%d queues count as %d", queues, sum)
+	}
+}
+
+// TestAScrapeWaitsForTheThaw: before it, the node would report the old lengths of queues that others lead by now.
+func TestAScrapeWaitsForTheThaw(t *testing.T) {
+	thawed, readAfter := false, false
+	s := New(Options{
+		Catalog: topology.NewCatalog, Registry: session.NewRegistry(1), AwaitThaw: func(context.Context) { thawed = true },
+		Groups: func() []*group.Group { readAfter = thawed; return nil },
+	})
+	s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics/detailed?family=queue_coarse_metrics", nil))
+	if !readAfter {
+		t.Error("the queues were not read after the thaw")
 	}
 }
