@@ -7,6 +7,8 @@
 package clusterapi
 
 import (
+	"golang.org/x/sync/singleflight"
+
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 )
@@ -20,6 +22,7 @@ type API struct {
 	askCondition *cluster.Question[struct{}, condition]
 	askRebalance *cluster.Question[[]uint64, outcome]
 	askOperate   *cluster.Question[string, outcome]
+	askingVoters singleflight.Group
 }
 
 // New creates the API of a node.

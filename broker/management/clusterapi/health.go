@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -242,10 +243,16 @@ func (q *request) checkTarget() (*api.Answer, error) {
 	return q.check(len(small) == 0, fmt.Sprintf("target size not reached: %s fewer members than there are nodes for", english.Count(len(small), "group has", "groups have")), more)
 }
 
-// votersElsewhere returns the voters of groups, as their leaders on other nodes report them.
+// votersElsewhere returns the voters of groups, as their leaders on other nodes report them. Concurrent requests share one question,
+// because they need no login.
 func (q *request) votersElsewhere() map[uint64][]uint64 {
+	voters, _, _ := q.askingVoters.Do("", func() (any, error) { return q.askVoters(context.WithoutCancel(q.Context())), nil })
+	return voters.(map[uint64][]uint64)
+}
+
+func (s *API) askVoters(ctx context.Context) map[uint64][]uint64 {
 	voters := map[uint64][]uint64{}
-	for node, groups := range q.askGroups.All(q.Context(), struct{}{}) {
+	for node, groups := range s.askGroups.All(ctx, struct{}{}) {
 		for _, g := range groups {
 			if g.Leader == node {
 				voters[g.Group] = g.Voters
