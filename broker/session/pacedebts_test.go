@@ -98,3 +98,23 @@ func TestRefusedDeclarationsLeaveNoDebt(t *testing.T) {
 		}
 	})
 }
+
+// TestANoAckConsumerInTheBurstOfTheCloseEndsAtOnce, although the writer has not seen it when the close is read.
+func TestANoAckConsumerInTheBurstOfTheCloseEndsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p, other := n.pipe(0), n.pipe(0)
+		p.fill("q", 0)
+		p.send(2, &protocol.ChannelOpen{})
+		want[*protocol.ChannelOpenOk](p)
+		n.limitUser(topology.PublishBytesRate, 1)
+		burst := protocol.AppendMethodFrame(publishesTo("none", 1, 1, 1000), 2, &protocol.BasicConsume{Queue: "q", NoAck: true, NoWait: true})
+		p.write(protocol.AppendMethodFrame(burst, 0, &protocol.ConnectionClose{}))
+		time.Sleep(time.Second)
+		other.write(publishesTo("q", 1, 1, 0))
+		synctest.Wait()
+		if n.ready("q") != 1 {
+			t.Error("a message went to a client that had closed its connection a second before")
+		}
+	})
+}
