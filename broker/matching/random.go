@@ -29,6 +29,10 @@ func (x *random) Match(m *Message, visit func(*Target)) {
 	if x.all.count == 0 {
 		return
 	}
+	if m.Undecided {
+		x.all.each(visit)
+		return
+	}
 	if m.Seed != 0 {
 		if t := x.draw(m.Seed); t != nil {
 			visit(t)

@@ -49,7 +49,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 	return true
 }
 
-// leadsNowhere reports whether no queue would get the message from a deduplicating exchange, or from its alternate exchange.
+// leadsNowhere reports whether no queue could get the message from a deduplicating exchange, or from its alternate exchange.
 func (w *walk) leadsNowhere(x *topology.Exchange) bool {
 	for e := range x.Outgoing {
 		if !e.ToExchange {
@@ -57,7 +57,7 @@ func (w *walk) leadsNowhere(x *topology.Exchange) bool {
 		}
 	}
 	ahead := *w.m
-	ahead.Through = true
+	ahead.Through, ahead.Undecided = true, true
 	return Find(w.v, x, &ahead).Empty()
 }
 

@@ -31,3 +31,25 @@ func TestAMessageForNoQueueLeavesNoKey(t *testing.T) {
 	w.bind("once", "q", "", false)
 	goes(true, "other")
 }
+
+// TestARandomExchangeBehindADeduplicatingOneChoosesOnce, at the release: a choice made earlier as well would drop more messages.
+func TestARandomExchangeBehindADeduplicatingOneChoosesOnce(t *testing.T) {
+	w := newWorld(t)
+	w.must(w.editor.DeclareExchange(context.Background(), topology.ExchangeDeclaration{
+		VHost: "/", Name: "once", Type: "x-message-deduplication", Arguments: protocol.Table{{Key: "x-cache-size", Value: int32(1)}}.Raw(),
+	}, topology.Unlimited("anybody"), nil))
+	w.exchange("sample", "x-random", "")
+	w.exchange("discard", "fanout", "")
+	w.bind("once", "sample", "", true)
+	w.bind("sample", "discard", "", true)
+	if r := w.route("once", nil, "k"); !r.Empty() {
+		t.Errorf("while no choice leads to a queue: %+v", r)
+	}
+	w.queue("q")
+	w.bind("sample", "q", "", false)
+	for i := range 100 {
+		if w.route("once", nil, "k").Empty() {
+			t.Fatalf("message %d is dropped before its release", i)
+		}
+	}
+}
