@@ -350,6 +350,7 @@ func (b *Broker) Reload(c Config) error {
 const closeTime = 5 * time.Second
 
 // Close stops the broker. Clients receive connection.close, and accepted messages are flushed. Further calls wait for the first.
+// A callback of the Config, such as Fatal, must therefore call it on a new goroutine.
 func (b *Broker) Close() error {
 	if b.closing.Swap(true) {
 		<-b.closed
