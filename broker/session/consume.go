@@ -58,9 +58,7 @@ func (r *reader) basicConsume(c *channel, m *protocol.BasicConsume) {
 		return
 	}
 	wish.Arguments = append(protocol.RawTable(nil), m.Arguments...)
-	if m.NoAck { // before the writer reads the limits, and before a connection.close in the same burst
-		r.hadNoAckConsumer.Store(true)
-	}
+	r.consumed = true
 	r.park(c)
 	r.orderAfterPublishes(func(w *writer) { w.consume(c, &wish) })
 	r.confineOrder(c)

@@ -187,7 +187,7 @@ func (r *reader) throttle(c *channel) bool {
 }
 
 // payBeforeClose delays the client's connection.close until its channels have paid their debts to rates, for at most bufferedTimeout.
-// Otherwise a client with a connection for each message would never wait, and others would pay for it. One that has had a no-ack consumer
+// Otherwise a client with a connection for each message would never wait, and others would pay for it. One that has had a consumer
 // is not delayed: it discards deliveries from now on.
 func (r *reader) payBeforeClose() {
 	var debts []limits.Debt
@@ -196,7 +196,7 @@ func (r *reader) payBeforeClose() {
 	}
 	debts = slices.DeleteFunc(debts, func(d limits.Debt) bool { return d.What.Stored() })
 	wait, _ := longestDelay(&debts, time.Now())
-	if wait == 0 || r.closing.Load() || r.hadNoAckConsumer.Load() || r.submitBurst() != nil {
+	if wait == 0 || r.closing.Load() || r.consumed || r.submitBurst() != nil {
 		return
 	}
 	for late := time.After(bufferedTimeout); wait > 0; wait, _ = longestDelay(&debts, time.Now()) {

@@ -28,21 +28,23 @@ func TestAConnectionForEachMessageIsHeldToTheRate(t *testing.T) {
 	})
 }
 
-// TestHowLongAConnectionThatClosesInDebtWaits: not at all if it would lose messages meanwhile.
+// TestHowLongAConnectionThatClosesInDebtWaits: not at all if it would be given messages meanwhile.
 func TestHowLongAConnectionThatClosesInDebtWaits(t *testing.T) {
-	for noAck, wait := range map[bool]time.Duration{false: bufferedTimeout, true: 0} {
+	for consumer, wait := range map[string]time.Duration{"none": bufferedTimeout, "manual": 0, "no-ack": 0} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newSilentNode(t)
 			p := n.pipe(0)
 			p.fill("q", 0)
-			p.send(1, &protocol.BasicConsume{Queue: "q", NoAck: noAck})
-			want[*protocol.BasicConsumeOk](p)
+			if consumer != "none" {
+				p.send(1, &protocol.BasicConsume{Queue: "q", NoAck: consumer == "no-ack"})
+				want[*protocol.BasicConsumeOk](p)
+			}
 			n.limitUser(topology.PublishBytesRate, 1)
 			began := time.Now()
 			p.write(protocol.AppendMethodFrame(publishesTo("none", 1, 1, 1000), 0, &protocol.ConnectionClose{}))
 			want[*protocol.ConnectionCloseOk](p)
 			if took := time.Since(began); took != wait {
-				t.Errorf("no-ack %v: the close took %v, want %v", noAck, took, wait)
+				t.Errorf("consumer %s: the close took %v, want %v", consumer, took, wait)
 			}
 		})
 	}

@@ -54,6 +54,7 @@ type reader struct {
 	bounds    []*limits.Rate // scratch: the limits of one message
 	rested    bool           // some channel has been throttled
 	leaves    bool           // the client is closing the connection: quotas are ignored
+	consumed  bool           // the client has started a consumer of a queue
 }
 
 // errOver stops the reader normally.

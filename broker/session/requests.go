@@ -51,6 +51,7 @@ func (w *writer) consume(ch *channel, wish *consumeRequest) {
 		return
 	}
 	if wish.NoAck {
+		w.hadNoAckConsumer.Store(true) // before the limits are read
 		w.refreshRates()
 	}
 	c := w.newConsumer(o, wish.queue)
