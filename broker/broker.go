@@ -56,6 +56,7 @@ type Broker struct {
 	metrics          *metrics.Server
 	sessions         tasks
 	closing          atomic.Bool
+	failed           atomic.Bool                  // Config.Fatal has been called
 	closed           chan struct{}                // closed when Close has finished
 	started          atomic.Bool                  // it has started listening
 	drained          atomic.Bool                  // it is standalone and in maintenance mode
@@ -83,6 +84,10 @@ func Start(ctx context.Context, config Config) (*Broker, error) {
 	b := &Broker{masterChanged: make(chan struct{}, 1), config: config, registry: session.NewRegistry(config.MaxConnections)}
 	b.registry.Node, b.registry.ChannelLimit = config.NodeName, config.Caps.Channels
 	b.closed = make(chan struct{})
+	b.config.Fatal = func(err error) {
+		b.failed.Store(true)
+		config.Fatal(err)
+	}
 	b.running, b.stop = context.WithCancel(context.Background())
 	if err := b.start(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -349,11 +354,13 @@ func (b *Broker) Reload(c Config) error {
 // closeTime is how long sessions have to close gracefully.
 const closeTime = 5 * time.Second
 
-// Close stops the broker. Clients receive connection.close, and accepted messages are flushed. Further calls wait for the first.
-// A callback of the Config, such as Fatal, must therefore call it on a new goroutine.
+// Close stops the broker. Clients receive connection.close, and accepted messages are flushed. Further calls wait for the first,
+// unless Config.Fatal has been called: it may be the caller, on a goroutine that the first waits for.
 func (b *Broker) Close() error {
 	if b.closing.Swap(true) {
-		<-b.closed
+		if !b.failed.Load() {
+			<-b.closed
+		}
 		return nil
 	}
 	defer close(b.closed)

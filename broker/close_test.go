@@ -3,6 +3,7 @@ package broker
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -65,6 +66,25 @@ func TestAFirstDeadLetterDoesNotHoldUpAStop(t *testing.T) {
 		g.running.Done()
 		if err := <-closed; err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// TestFatalMayCloseAClosingBroker, although the first Close waits for its goroutine.
+func TestFatalMayCloseAClosingBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it fails on a deadlock
+		var b *Broker
+		b, err := Start(t.Context(), Config{NoClients: true, Fatal: func(error) { _ = b.Close() }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.sessions.Go(func() {
+			<-b.running.Done()
+			b.config.Fatal(ErrClosed)
+		})
+		began := time.Now()
+		if err := b.Close(); err != nil || time.Since(began) >= closeTime {
+			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})
 }
