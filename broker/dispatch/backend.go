@@ -24,7 +24,7 @@ type Backend struct {
 	group  uint64
 	handle Handle
 	flight *limits.Pool // bytes in flight from all sessions; nil: not counted
-	local  bool         // its log is on this node: batches are not kept for resubmission
+	copied bool         // the group copies its batches. Otherwise they are kept: as entries in memory, or for resubmission
 	batch  queue.Batch
 	usual  int // expected size of the next batch
 	open   bool
@@ -86,11 +86,30 @@ func (b *Backend) DoLeniently(c queue.Command, allowed Lenience) {
 // lendFrom is the size from which batches are built in scratch memory. A smaller batch is copied, and its buffer is reused.
 const lendFrom = 16 << 10
 
-// take empties the batch and hands over its bytes. A log on this node copies them anyway, so it gets the scratch memory itself.
+// A body of longBody bytes or more goes straight into the memory that its group keeps. The allocator rounds that up to whole pages.
+const (
+	longBody = 256 << 10
+	page     = 8 << 10
+)
+
+// prepareLong gives up the scratch memory of a short batch that is about to get a long body, and reports whether it did.
+func (b *Backend) prepareLong(m *message.Message) bool {
+	if len(m.Body) < longBody || b.copied || b.batch.Len() >= lendFrom {
+		return false
+	}
+	scratch.Put(b.batch.Shed())
+	return true
+}
+
+// take empties the batch and hands over its bytes. A group that copies them anyway gets the scratch memory itself.
 func (b *Backend) take() (data []byte, borrowed bool) {
 	memory := b.batch.Bytes()
+	if !b.copied && len(memory) >= longBody && cap(memory)-len(memory) < page {
+		b.batch = queue.Batch{}
+		return memory, false
+	}
 	most := Window
-	if b.local {
+	if b.copied {
 		most = scratch.Most
 	}
 	b.usual = min(max(len(memory), b.usual-b.usual/4), most)
@@ -100,7 +119,7 @@ func (b *Backend) take() (data []byte, borrowed bool) {
 	}
 	b.batch = queue.Batch{}
 	switch {
-	case b.local && len(memory) >= cap(memory)/4 && len(memory) <= most:
+	case b.copied && len(memory) >= cap(memory)/4 && len(memory) <= most:
 		return memory, true
 	case len(memory) > Window: // too much to copy
 		return memory, false

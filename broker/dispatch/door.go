@@ -28,6 +28,8 @@ type Unshared struct {
 	Group interface{ Propose(b oplog.Batch) error }
 	// Flight is the bytes that all sessions together have in flight to the group. Nil: they are not counted, and each session has its whole Window.
 	Flight *limits.Pool
+	// Keeps means that the log keeps the bytes of its batches, and makes no copy.
+	Keeps bool
 }
 
 // Propose implements Handle.
@@ -58,6 +60,7 @@ type Door struct {
 	list   []*Backend // the values of links
 	open   []*Backend // with commands in their batch
 	spread int        // of what was published into these: see queue.Batch.Spread
+	long   bool       // one of these is full with a long body
 	unsent unsent
 
 	account queue.Account // that pays
@@ -105,7 +108,7 @@ func (d *Door) Backend(group uint64) (*Backend, error) {
 		}
 		l = &Backend{group: group, handle: handle}
 		if whole, is := handle.(Unshared); is {
-			l.flight, l.local = whole.Flight, true
+			l.flight, l.copied = whole.Flight, !whole.Keeps
 		}
 		d.mu.Lock() // Answered reads these too
 		d.links[group] = l
@@ -152,8 +155,9 @@ func (d *Door) hasUnapplied(l *Backend) bool {
 // spreadMost limits the Spread of the open batches. A group does nothing else while it puts a batch into its queues.
 const spreadMost = 256 << 10
 
-// Laden reports whether the caller should Flush and Wait before the burst ends, because its messages fan out to very many queues.
-func (d *Door) Laden() bool { return d.spread > spreadMost }
+// Laden reports whether the caller should Flush and Wait before the burst ends, because its messages fan out to very many queues, or
+// because a further one would move a long body to new memory.
+func (d *Door) Laden() bool { return d.long || d.spread > spreadMost }
 
 // Flush submits all open batches.
 func (d *Door) Flush() error {
@@ -164,7 +168,7 @@ func (d *Door) Flush() error {
 			failed = err
 		}
 	}
-	d.open, d.spread = d.open[:0], 0
+	d.open, d.spread, d.long = d.open[:0], 0, false
 	return failed
 }
 

@@ -167,6 +167,9 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 			p.tellUnsent(backend)
 		}
 		backend.batch.CountElsewhere(i > 0 && p.Counting()) // the first group counts it
+		if backend.prepareLong(m) {
+			p.long = true
+		}
 		before := backend.batch.Spread()
 		if number == 0 && p.Early && queue.Expendable(m) && !r.Held && g.Early(p.catalog()) {
 			backend.sendEarly(channel, g.Queues, m)

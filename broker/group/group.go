@@ -97,6 +97,12 @@ type Group struct {
 // that data, so it is what a log writes in some tens of milliseconds.
 const flightBytes = 8 << 20
 
+// InMemory reports whether the group's log keeps its entries in memory only.
+func (g *Group) InMemory() bool {
+	_, direct := g.log.(*oplog.Direct)
+	return direct
+}
+
 // Open starts a group on a log of the host.
 func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks Hooks, logger zerolog.Logger) (*Group, error) {
 	if hooks.Upgrade == nil {

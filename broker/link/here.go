@@ -29,7 +29,7 @@ func (l *Links) here(id uint64) (dispatch.Handle, error) {
 	way := dispatch.Unshared{Group: &localHandle{opened, id, l.Inboxes}}
 	switch {
 	case opened != nil:
-		way.Flight = &opened.Flight
+		way.Flight, way.Keeps = &opened.Flight, opened.InMemory()
 	case l.Damage(id) == nil:
 		return nil, fmt.Errorf("group %d is not on this node", id)
 	}

@@ -73,6 +73,12 @@ func (b *Batch) Bare() bool { return cap(b.data) == 0 }
 // Lend gives a bare batch its initial buffer.
 func (b *Batch) Lend(memory []byte) { b.data = memory[:0] }
 
+// Shed moves the batch into a buffer that just holds it, and returns the old one.
+func (b *Batch) Shed() (old []byte) {
+	old, b.data = b.data, slices.Clone(b.data)
+	return old
+}
+
 // grow ensures capacity for n more bytes.
 func (b *Batch) grow(n int) {
 	need := len(b.data) + n
@@ -130,7 +136,9 @@ func (b *Batch) publish(mode byte, channel uint16, number uint64, targets []ID, 
 	}
 	message.Bind(m, targets)
 	n := m.Length()
-	b.grow(n + runs.RecordGap)
+	if n <= 2*cap(b.data) || m.Sealer != nil { // otherwise append allocates as much, and does not clear it first
+		b.grow(n + runs.RecordGap)
+	}
 	b.open.trackStride(uint32(n+runs.RecordGap), m)
 	if len(targets) > 1 && (b.open.count == 1 || b.open.stride == 0) {
 		b.copies += len(targets) - 1

@@ -1,13 +1,10 @@
 package oplog
 
 import (
-	"bytes"
 	"context"
 	"runtime/pprof"
 	"strconv"
 	"sync"
-
-	"github.com/warrenmq/warren/store/scratch"
 )
 
 // Direct is the log of queues that need not outlive their node. Each batch becomes an entry and is applied immediately. Its bytes stay in
@@ -49,16 +46,8 @@ func (h DirectHost) Open(group uint64, _ []uint64, m Machine) (Log, error) {
 	return d, nil
 }
 
-// Propose accepts the batch. The number of waiting batches is bounded only by the sessions' own windows.
+// Propose accepts the batch, and keeps its bytes. The number of waiting batches is bounded only by the sessions' own windows.
 func (d *Direct) Propose(b Batch) error {
-	if borrowed := b.Data; b.Borrowed {
-		b.Data, b.Borrowed = bytes.Clone(borrowed), false
-		err := d.Propose(b)
-		if err == nil {
-			scratch.Put(borrowed)
-		}
-		return err
-	}
 	d.mu.Lock()
 	if d.closed {
 		d.mu.Unlock()

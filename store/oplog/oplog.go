@@ -46,7 +46,7 @@ type Batch struct {
 	// Early means that the batch may be lost in a crash. A log without other nodes may apply an entry that has only such batches before it
 	// is on the disk, once all earlier entries are. It is synced within some milliseconds. The flag is not stored.
 	Early bool
-	// Borrowed means that Data is memory of package scratch. A log that accepts the batch copies it, and returns the memory to scratch.
+	// Borrowed means that Data is memory of package scratch. A log that has accepted and copied the batch returns the memory there.
 	Borrowed bool
 	Data     []byte
 }
