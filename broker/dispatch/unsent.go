@@ -20,10 +20,24 @@ const unsentMost = 64
 
 // Unsent records that a numbered message was rejected before it reached one or all of its groups.
 func (d *Door) Unsent(sequence uint64) {
-	if d.unsent.Add(sequence) {
-		d.unsent.Limit(unsentMost)
-		d.unsent.version++
+	if !d.unsent.Has(sequence) {
+		d.UnsentSpan(sequence, sequence)
 	}
+}
+
+// UnsentSpan is Unsent for the numbers first..last. It does no harm if a queue has some of them.
+func (d *Door) UnsentSpan(first, last uint64) {
+	d.unsent.AddSpan(first, last)
+	d.unsent.Limit(unsentMost)
+	d.unsent.version++
+}
+
+// UnsentCommand returns the command that must precede numbered messages which bypass Publish; nil if there is none.
+func (p *Publisher) UnsentCommand() *queue.Unsent {
+	if p.unsent.version == 0 || p.Old != nil && p.Old() {
+		return nil
+	}
+	return &queue.Unsent{Numbers: p.unsent.Clone()}
 }
 
 // unpublished records the messages of a refused batch. The queue.Unsent and queue.Identify in that batch must be sent again.

@@ -38,7 +38,7 @@ func (w *writer) commit(ch *channel, t *transaction) {
 		return
 	}
 	for i := range t.parts {
-		_ = t.parts[i].addTo(w.door) // beginCommit has checked that each group has a backend
+		_ = t.parts[i].addTo(w.door, t.unsent) // beginCommit has checked that each group has a backend
 	}
 	if len(t.groups) == 0 || len(o.tx.acks) == 0 || len(t.groups) == 1 && o.settlesOnlyIn(t.groups[0]) {
 		w.commitAcks(o, t.groups)

@@ -213,6 +213,9 @@ func (r *reader) detach() {
 func (r *reader) publish(c *channel) {
 	ct := &c.content
 	ct.stage, ct.claimed = idle, 0
+	if c.tx != nil {
+		r.noteSequence(c)
+	}
 	if !r.mayRoute(c) {
 		r.rejectUnrouted(c)
 		return

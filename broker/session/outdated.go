@@ -57,21 +57,6 @@ func (r *reader) rejectUnrouted(c *channel) {
 	}
 }
 
-// unsent records that a message was rejected, if it has a producer sequence number.
-func (r *reader) unsent(properties protocol.Properties) {
-	headers, _ := properties.Headers()
-	value, _ := headers.Lookup("x-producer-seq")
-	if n, ok := sequence(value); ok && r.producer != 0 {
-		r.door.Unsent(n)
-	}
-}
-
-// sequence reads a message's producer sequence number.
-func sequence(value protocol.RawValue) (n uint64, ok bool) {
-	number, ok := value.Int()
-	return uint64(max(number, 0)), ok && number > 0
-}
-
 // partialCommitError returns the error for a commit that cannot be carried out in full.
 func partialCommitError() *protocol.Error {
 	return protocol.PreconditionFailed("partial tx completion")

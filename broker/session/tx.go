@@ -24,6 +24,10 @@ type transaction struct {
 	messages int64             // published, excluding direct replies
 	bytes    int               // of all parts
 	claimed  int               // bytes claimed from the Transactions budget
+
+	sequences sequences     // of its numbered messages
+	previous  sequences     // of the commit before it, which may still fail the channel
+	unsent    *queue.Unsent // precedes the messages in each group, unless it is nil
 }
 
 // txPart holds consecutive messages of a transaction.
@@ -95,6 +99,10 @@ func (t *transaction) take(budget *limits.Pool, size int) {
 func (r *reader) forgetTransaction(c *channel) {
 	if c.tx != nil {
 		r.env.Budgets.Transactions.Add(-c.tx.claimed)
+		r.unsentAll(c.tx.sequences)
+		if c.failed.Load() {
+			r.unsentAll(c.tx.previous)
+		}
 		c.tx = newTransaction()
 		c.tally.pending.Store(0)
 	}
@@ -105,6 +113,7 @@ func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *me
 	t.messages++
 	if route.Unroutable && c.content.Mandatory {
 		t.returns = r.appendReturn(t.returns, c, m)
+		r.unsent(c.content.properties)
 	}
 	if route.Empty() {
 		return
@@ -180,8 +189,11 @@ func (r *reader) txCommit(c *channel) {
 	}
 	t := c.tx
 	defer r.env.Budgets.Transactions.Add(-t.claimed)
-	t.claimed = 0
-	r.forgetTransaction(c)
+	c.tx = newTransaction()
+	c.tally.pending.Store(0)
+	if c.tx.previous = t.sequences; t.sequences.last > 0 {
+		t.unsent = r.publisher.UnsentCommand()
+	}
 	if t.refused {
 		r.fail(c, partialCommitError(), protocol.TxCommitID)
 		return
@@ -220,7 +232,7 @@ func (r *reader) commitInParts(c *channel, t *transaction) {
 		if !r.door.Wait() {
 			return
 		}
-		err := t.parts[i].addTo(r.door)
+		err := t.parts[i].addTo(r.door, r.publisher.UnsentCommand())
 		if err == nil {
 			err = r.door.Flush()
 		}
@@ -237,12 +249,15 @@ func (r *reader) commitInParts(c *channel, t *transaction) {
 	})
 }
 
-// addTo adds the part to the open batches of its groups.
-func (p *txPart) addTo(door *dispatch.Door) error {
+// addTo adds the part to the open batches of its groups, behind unsent if that is not nil.
+func (p *txPart) addTo(door *dispatch.Door, unsent *queue.Unsent) error {
 	for id, batch := range p.batches {
 		to, err := door.Backend(id)
 		if err != nil {
 			return err
+		}
+		if unsent != nil {
+			to.Do(unsent)
 		}
 		to.DoAll(batch)
 	}

@@ -46,6 +46,7 @@ func TestRefusedNumbersComeAgain(t *testing.T) {
 // numbered is a producer that numbers its messages, and its queue.
 type numbered struct {
 	t    *testing.T
+	conn *amqp.Connection
 	ch   *amqp.Channel
 	name string
 }
@@ -57,7 +58,7 @@ func newNumbered(t *testing.T, n *node) *numbered {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	p := &numbered{t: t}
+	p := &numbered{t: t, conn: conn}
 	if p.ch, err = conn.Channel(); err != nil {
 		t.Fatal(err)
 	}
@@ -135,4 +136,64 @@ func (p *numbered) sendThrough(exchange string, numbers ...int64) (refused []int
 		}
 	}
 	return refused
+}
+
+// TestNumbersOfAFailedTransactionComeAgain behind later ones, on the same connection.
+func TestNumbersOfAFailedTransactionComeAgain(t *testing.T) {
+	for name, fail := range map[string]func(n *node, p *numbered, ch *amqp.Channel) (failed bool){
+		"rolled back": func(_ *node, p *numbered, ch *amqp.Channel) bool { return p.stage(ch, "", 2, 3).TxRollback() == nil },
+		"closed":      func(_ *node, p *numbered, ch *amqp.Channel) bool { return p.stage(ch, "", 2, 3).Close() == nil },
+		"returned": func(_ *node, p *numbered, ch *amqp.Channel) bool {
+			return p.stage(ch, "amq.fanout", 2, 3).TxCommit() == nil
+		},
+		"no such exchange": func(_ *node, p *numbered, ch *amqp.Channel) bool {
+			return p.stage(p.stage(ch, "", 2), "nowhere", 3).TxCommit() != nil
+		},
+		"refused by its group": func(n *node, p *numbered, ch *amqp.Channel) bool {
+			n.refuses.Store(true)
+			defer n.refuses.Store(false)
+			return p.stage(ch, "", 2, 3).TxCommit() != nil
+		},
+	} {
+		for _, confirms := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", then confirms ", confirms), func(t *testing.T) {
+				n := newNode(t)
+				p := newNumbered(t, n)
+				p.send(true, 1)
+				if !fail(n, p, p.transactional()) {
+					t.Fatal("the transaction did not end as planned")
+				}
+				if later := []int64{4, 3, 2, 1, 2, 3, 4}; confirms {
+					p.send(true, later...)
+				} else if err := p.stage(p.transactional(), "", later...).TxCommit(); err != nil {
+					t.Fatal(err)
+				}
+				p.holds("1 4 3 2")
+			})
+		}
+	}
+}
+
+// transactional opens a further channel, for transactions.
+func (p *numbered) transactional() *amqp.Channel {
+	p.t.Helper()
+	ch, err := p.conn.Channel()
+	if err == nil {
+		err = ch.Tx()
+	}
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return ch
+}
+
+// stage publishes mandatory messages in a transaction.
+func (p *numbered) stage(ch *amqp.Channel, exchange string, numbers ...int64) *amqp.Channel {
+	p.t.Helper()
+	for _, n := range numbers {
+		if err := ch.Publish(exchange, p.name, true, false, amqp.Publishing{Headers: amqp.Table{"x-producer-seq": n}, Body: fmt.Append(nil, n)}); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+	return ch
 }

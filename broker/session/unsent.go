@@ -1,0 +1,48 @@
+package session
+
+import (
+	"cmp"
+
+	"github.com/warrenmq/warren/protocol"
+)
+
+// sequence reads a message's producer sequence number.
+func sequence(value protocol.RawValue) (n uint64, ok bool) {
+	number, ok := value.Int()
+	return uint64(max(number, 0)), ok && number > 0
+}
+
+// sequenceOf returns the sequence number of a message, if the connection's producer has numbered it.
+func (r *reader) sequenceOf(properties protocol.Properties) (n uint64, ok bool) {
+	if r.producer == 0 {
+		return 0, false
+	}
+	headers, _ := properties.Headers()
+	value, _ := headers.Lookup("x-producer-seq")
+	return sequence(value)
+}
+
+// unsent records that a message was rejected, if it has a producer sequence number.
+func (r *reader) unsent(properties protocol.Properties) {
+	if n, ok := r.sequenceOf(properties); ok {
+		r.door.Unsent(n)
+	}
+}
+
+// sequences are the lowest and the highest producer sequence number in a transaction; 0 if it has none.
+type sequences struct{ first, last uint64 }
+
+// noteSequence records the number of the message that a transactional channel is publishing.
+func (r *reader) noteSequence(c *channel) {
+	if n, ok := r.sequenceOf(c.content.properties); ok {
+		s := &c.tx.sequences
+		s.first, s.last = min(cmp.Or(s.first, n), n), max(s.last, n)
+	}
+}
+
+// unsentAll records that a transaction's messages may not have arrived.
+func (r *reader) unsentAll(s sequences) {
+	if s.last > 0 {
+		r.door.UnsentSpan(s.first, s.last)
+	}
+}
