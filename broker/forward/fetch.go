@@ -112,8 +112,8 @@ func (f *Forwarder) askGroup() {
 		return
 	}
 	left := f.load.left()
-	if left == 0 {
-		f.watchLoad()
+	if left == 0 || f.stale() {
+		f.watchLoad() // its timer also leads to the next attempt
 		return
 	}
 	f.asking = true
@@ -132,9 +132,16 @@ func (f *Forwarder) askGroup() {
 	}
 }
 
-// sendAll publishes what the group has collected.
+// stale reports whether the Catalog may lack a target queue.
+func (f *Forwarder) stale() bool { return f.env.MayRoute != nil && !f.env.MayRoute() }
+
+// sendAll publishes what the group has collected. If the Catalog may be stale, the requests stay in line, so that no letter is overtaken.
 func (f *Forwarder) sendAll(list []batch) {
 	if len(list) == 0 {
+		return
+	}
+	if f.stale() {
+		f.asking = false
 		return
 	}
 	for i := range list {

@@ -265,3 +265,28 @@ func must(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
+
+// TestLettersKeepTheirOrderWhileTheCatalogMayBeStale, as on a node that was frozen for a second.
+func TestLettersKeepTheirOrderWhileTheCatalogMayBeStale(t *testing.T) {
+	for lapse := range 6 {
+		synctest.Test(t, func(t *testing.T) {
+			to := &narrow{share: 1 << 20, limit: math.MaxInt}
+			f, id := outboxOf(t, to)
+			asked := 0
+			f.env.MayRoute = func() bool { return false }
+			if f.goOn(); len(to.arrived) > 0 {
+				t.Fatal("letters are routed by a stale Catalog")
+			}
+			f.env.MayRoute = func() bool { asked++; return asked != lapse }
+			for len(to.arrived) < letters {
+				f.pass()
+				for f.goOn(); len(to.numbers) > 0; f.goOn() {
+					to.confirm(f, id)
+				}
+			}
+			if len(to.arrived) != letters || !slices.IsSorted(to.arrived) {
+				t.Errorf("lapse at check %d: %v", lapse, to.arrived)
+			}
+		})
+	}
+}

@@ -265,10 +265,6 @@ func (f *Forwarder) begin(o *outbox, from *queue.Origin, l *fetched) {
 		f.finish(from.ID, o, l.Number, letter{})
 		return
 	}
-	if f.env.MayRoute != nil && !f.env.MayRoute() { // a stale Catalog may lack a target queue
-		f.finish(from.ID, o, l.Number, letter{refused: true, keep: true})
-		return
-	}
 	sent := f.publish(from, l)
 	if len(sent.parts) > 0 {
 		sent.bytes += len(l.data) + letterCost
