@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -53,7 +54,7 @@ func streamOffset(value protocol.RawValue) (queue.StreamOffset, bool) {
 	}
 	if value.Tag == 'T' {
 		seconds, _ := value.Decode().(protocol.Timestamp)
-		return queue.StreamOffset{Kind: queue.OffsetTime, Value: int64(seconds) * 1000}, true
+		return queue.StreamOffset{Kind: queue.OffsetTime, Value: int64(min(seconds, math.MaxInt64/1000)) * 1000}, true
 	}
 	text, _ := value.Bytes()
 	switch string(text) {
