@@ -210,8 +210,8 @@ var ageUnits = map[byte]int64{
 	's': 1000, 'm': 60_000, 'h': 3_600_000, 'D': 86_400_000, 'M': 30 * 86_400_000, 'Y': 365 * 86_400_000,
 }
 
-// ageMax caps the number in a duration, so that multiplying by the unit cannot overflow. No message gets that old.
-const ageMax = math.MaxInt64 / (365 * 86_400_000)
+// ageMax caps a duration, in milliseconds, so that it cannot overflow. No message gets that old.
+const ageMax = 1 << 60
 
 // ParseAge parses a duration such as 7D into milliseconds.
 func ParseAge(text string) (ms int64, ok bool) {
@@ -223,7 +223,7 @@ func ParseAge(text string) (ms int64, ok bool) {
 	if !known || err != nil && !errors.Is(err, strconv.ErrRange) || n <= 0 || text[0] == '+' {
 		return 0, false
 	}
-	return min(n, ageMax) * unit, true
+	return min(n, ageMax/unit) * unit, true
 }
 
 // consumerArguments are the arguments of basic.consume, with the queue types that support them.
