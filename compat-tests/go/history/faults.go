@@ -15,6 +15,7 @@ import (
 type fault struct {
 	name    string
 	cluster bool // it needs several nodes
+	spare   bool // it needs more nodes than a group has members
 	drives  bool // it needs nodes with their own drives
 	make    func(*cluster, *rand.Rand) error
 }
@@ -43,8 +44,17 @@ var faults = []fault{
 	{name: "backup", make: func(c *cluster, r *rand.Rand) error { return c.backup(r) }},
 	{name: "handovers", cluster: true, make: handovers},
 	{name: "replica-removed", cluster: true, make: replicaRemoved},
+	{name: "shrink", spare: true, make: shrink},
 	{name: "power-cut", drives: true, make: powerCut},
 	{name: "blackout", cluster: true, drives: true, make: blackout},
+}
+
+// groupSize is how many members a group has by default.
+const groupSize = 3
+
+// allows reports whether the cluster has what a fault needs.
+func (c *cluster) allows(f fault) bool {
+	return (!f.cluster || c.etcd != nil) && (!f.spare || len(c.nodes) > groupSize) && (!f.drives || c.drives != "")
 }
 
 // one picks the target node of the current fault.
@@ -258,7 +268,7 @@ func (w *world) injectFaults(names string, lasts time.Duration) error {
 	chosen := strings.Split(names, ",")
 	var list []fault
 	for _, f := range faults {
-		if f.cluster && w.cluster.etcd == nil || f.drives && w.cluster.drives == "" || names != "" && !slices.Contains(chosen, f.name) {
+		if !w.cluster.allows(f) || names != "" && !slices.Contains(chosen, f.name) {
 			continue
 		}
 		list = append(list, f)

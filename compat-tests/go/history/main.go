@@ -1,4 +1,4 @@
-// Command history drives one or three real nodes with many kinds of load at the same time, injects random faults, and checks what each
+// Command history drives one, three or more real nodes with many kinds of load at the same time, injects random faults, and checks what each
 // client observed: see the rules in judge.go.
 //
 //  1. A cluster starts the nodes, with proxies on their connections to each other and to etcd.
@@ -36,7 +36,7 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.binary, "warren", "bin/warren", "the broker's binary")
-	flag.IntVar(&o.nodes, "nodes", 3, "nodes that hold queues: 1 or 3")
+	flag.IntVar(&o.nodes, "nodes", 3, "nodes that hold queues: 1, 3 or more. From 4 on, groups move, and clients use nodes that are not their members")
 	flag.DurationVar(&o.lasts, "for", 2*time.Minute, "for how long faults are made")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix()), "what fixes loads and faults")
 	flag.StringVar(&o.faults, "faults", "", "only these faults, with commas between them. Default: all")

@@ -94,6 +94,30 @@ func replicaRemoved(c *cluster, r *rand.Rand) error {
 	}
 }
 
+// shrink moves all replicas off a node that keeps its clients, and lets it take replicas again. Meanwhile a node may fail.
+func shrink(c *cluster, r *rand.Rand) error {
+	n := c.nodes[r.IntN(len(c.nodes))]
+	shrunk := make(chan error, 1)
+	go func() { shrunk <- c.run("ctl", "--data-dir", n.dir, "shrink", n.name) }()
+	time.Sleep(randomTime(r, time.Second))
+	meanwhile := r.IntN(3)
+	if err := []func(*cluster, *rand.Rand) error{none, killOne, freeze}[meanwhile](c, r); err != nil {
+		return err
+	}
+	if err := c.unlessDamaged(<-shrunk); err != nil && meanwhile == 0 { // a failure may interrupt the command
+		return err
+	}
+	for late := time.Now().Add(readyTime); ; time.Sleep(100 * time.Millisecond) {
+		err := c.run("ctl", "--data-dir", n.dir, "grow", n.name, "even")
+		if err == nil {
+			return c.awaitFullGroups()
+		}
+		if time.Now().After(late) { // until then the node may not be known to be back
+			return err
+		}
+	}
+}
+
 // moving starts one job after another that moves the messages of a queue. It runs until the very end, because consumers wait for these
 // messages. It pauses or cancels some jobs.
 func moving(from, to string) func(*loadRun, <-chan struct{}) {
