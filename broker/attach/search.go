@@ -36,8 +36,8 @@ func (s *search) end() { s.on, s.wanted, s.turn, s.late, s.last = false, false, 
 // Facts is what a Client needs to know to find a leader.
 type Facts struct {
 	Here    bool     // the group is led on this node
-	Members []uint64 // the nodes that hold it
-	Leader  uint64   // the leader that this node's member follows; 0: none, or there is no member here
+	Members []uint64 // the nodes that are to hold it; during a move the leader may be another
+	Leader  uint64   // the leader that this node's member follows, or else the last that announced itself; 0: none
 }
 
 // seek searches for the leader until the Client is attached to it.
@@ -102,7 +102,7 @@ func (c *Client) candidate(f Facts) uint64 {
 		return c.Node
 	}
 	others := slices.DeleteFunc(slices.Clone(f.Members), func(node uint64) bool { return node == c.Node })
-	if f.Leader != c.search.last && slices.Contains(others, f.Leader) { // any other member may be frozen, which would cost a timeout
+	if f.Leader != c.search.last && f.Leader != 0 && f.Leader != c.Node { // any other member may be frozen, which would cost a timeout
 		return f.Leader
 	}
 	if len(others) == 0 {

@@ -29,3 +29,15 @@ func TestANodeOutsideAGroupKnowsItsLeader(t *testing.T) {
 	w.links[3].Leads(w.groups[3], false)
 	knows("no leader after the last has resigned", 0)
 }
+
+// TestALeaderThatIsToLeaveItsGroupIsFound, although the node that is to take its place does not know it.
+func TestALeaderThatIsToLeaveItsGroupIsFound(t *testing.T) {
+	w := newWorld(t, func(e *Env) {
+		e.Members, e.Leader = func(uint64) []uint64 { return []uint64{2} }, func(uint64) uint64 { return 0 }
+	})
+	id := w.declare("q")
+	w.eventually("the announcement", func() bool { return w.links[4].LeaderOf(1) == 1 })
+	s := w.session(4, 100)
+	s.publish(id, 1, 1)
+	s.until("a confirm", func() bool { return len(s.confirmed) == 1 && s.refused == 0 })
+}

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -111,7 +112,8 @@ func (r *route) carry(a *attach.Action) bool {
 	case attach.Release:
 		r.trySend(a, appendGone(nil, r.group, a.Epoch, a.Session)) // if the connection is lost, the leader drops the whole attachment
 	case attach.Search:
-		facts := attach.Facts{Here: r.links.Leading(r.group), Members: r.links.Members(r.group), Leader: r.links.Leader(r.group)}
+		leader := cmp.Or(r.links.Leader(r.group), r.links.claims.newest(r.group))
+		facts := attach.Facts{Here: r.links.Leading(r.group), Members: r.links.Members(r.group), Leader: leader}
 		r.step(func(c *attach.Client) { c.Search(facts) })
 	case attach.Watch:
 		if r.links.Inboxes.Room(a.Session, r) {
