@@ -297,7 +297,11 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 
 // leaderAdvice returns the advice for a group that has no leader but can still elect one.
 func (g *groupView) leaderAdvice(names func(uint64) string) string {
-	away := slices.DeleteFunc(slices.Clone(g.wanted.Members), func(node uint64) bool { m := g.members[node]; return m != nil && m.answers })
+	holders := slices.Clone(g.wanted.Members)
+	if from := g.wanted.Alone; from != 0 && !slices.Contains(holders, from) {
+		holders = append(holders, from)
+	}
+	away := slices.DeleteFunc(holders, func(node uint64) bool { m := g.members[node]; return m != nil && m.answers })
 	if len(away) == 0 {
 		return "all its members run: wait for the election, then look at the network between " + strings.Join(named(names, g.wanted.Members), ", ")
 	}

@@ -107,14 +107,15 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 	for _, node := range wanted.Members {
 		g.members[node] = &memberView{state: "absent"}
 	}
-	best := cluster.GroupMember{}
+	best, newest := cluster.GroupMember{}, uint64(0)
 	for node, groups := range said {
 		for _, m := range groups {
 			if m.Group != id || m.Era != wanted.Era { // reports from an earlier era are irrelevant
 				continue
 			}
 			g.members[node] = &memberView{GroupMember: m, answers: true, state: "follower"}
-			if m.Term > best.Term || m.Term == best.Term && m.Leader == node {
+			newest = max(newest, m.Term)
+			if len(m.Voters) > 0 && (m.Term > best.Term || m.Term == best.Term && m.Leader == node) { // an empty member knows only the term
 				best = m
 			}
 			if m.Leader == node && m.Term >= g.term {
@@ -122,7 +123,10 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 			}
 		}
 	}
-	g.term = max(g.term, best.Term)
+	g.term = newest
+	if from := wanted.Alone; from != 0 && len(best.Voters) == 0 && g.members[from] == nil { // the targets of a move have received nothing yet
+		g.members[from] = &memberView{state: "absent"}
+	}
 	g.classify(&best, alive)
 	return g
 }

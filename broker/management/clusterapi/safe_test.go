@@ -195,3 +195,37 @@ func TestANodeOutsideAGroupCountsOnlyItsVoters(t *testing.T) {
 		}
 	}
 }
+
+// TestTheSourceOfAnInterruptedMoveCounts, although the group's record lists only the target, which has received nothing.
+func TestTheSourceOfAnInterruptedMoveCounts(t *testing.T) {
+	c := scene{mute: []uint64{3}, wish: cluster.GroupWish{Members: []uint64{2}, Size: 1, Reachable: 1, Alone: 3}, said: map[uint64]cluster.GroupMember{2: {}}}
+	check := func(refused, advice string) {
+		t.Helper()
+		q := c.request(t)
+		if said := refusal(q.giveUpGroup()); !strings.Contains(said, refused) {
+			t.Errorf("give_up_group says %q, want %q", said, refused)
+		}
+		if first := q.groupViews(t.Context())[0].complaints(q.Names(), 1)[0]; !strings.Contains(first.Do, advice) {
+			t.Errorf("the doctor says %+v, want %q", first, advice)
+		}
+	}
+	check("not known to be dead: n3", "start the nodes that hold it: n3")
+	c.mute, c.down = nil, c.mute
+	check("without n3", "start n3")
+}
+
+// TestAnEmptyMemberDoesNotHideTheVoters: it learns the term from a heartbeat, long before it has a copy.
+func TestAnEmptyMemberDoesNotHideTheVoters(t *testing.T) {
+	voter := cluster.GroupMember{Term: 5, Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}
+	for _, term := range []uint64{5, 6} {
+		q := scene{
+			nodes: []uint64{1, 2, 3, 4}, down: []uint64{3}, wish: cluster.GroupWish{Members: []uint64{1, 2, 4}, Size: 3, Reachable: 3},
+			said: map[uint64]cluster.GroupMember{1: voter, 2: voter, 4: {Term: term}},
+		}.request(t)
+		for range 50 { // reports are merged in any order
+			if said := refusal(q.recoverGroup()); !strings.Contains(said, "most members of group 7 are running") {
+				t.Fatalf("in term %d: %q", term, said)
+			}
+		}
+	}
+}
