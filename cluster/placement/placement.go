@@ -184,11 +184,11 @@ func among(nodes, members []uint64) []uint64 {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node uint64) bool { return !slices.Contains(members, node) })
 }
 
-// vacate replaces one member on a vacated node, or drops it if the others are alive and as many as the group needs. A group's only copy
-// moves only from a live node.
+// vacate replaces one member on a vacated node, or drops it if the others are alive and as many as the group needs. A group without a
+// live member stays: only its record shows where its messages are.
 func (a *assignment) vacate(g *membership.Group, members []uint64, size, want int) []uint64 {
 	at := slices.IndexFunc(members, func(node uint64) bool { return a.view.Vacated[node] })
-	if at < 0 || g.From != 0 || len(members) == 1 && !a.view.Alive[members[0]] {
+	if at < 0 || g.From != 0 || a.view.Living(members) == 0 {
 		return members
 	}
 	others := slices.Delete(slices.Clone(members), at, at+1)

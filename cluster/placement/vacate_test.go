@@ -47,3 +47,22 @@ func TestAVacatedNodeThatIsDown(t *testing.T) {
 		t.Errorf("%v", v.Groups)
 	}
 }
+
+// TestAGroupWithoutALiveMemberIsNotVacated: nothing can be copied, and only its record shows where its messages are.
+func TestAGroupWithoutALiveMemberIsNotVacated(t *testing.T) {
+	v := nodes(make([]string, 6)...)
+	v.Groups = map[uint64]membership.Group{1: {Members: []uint64{1, 2, 3}, Size: 3}}
+	v.Vacated = map[uint64]bool{1: true, 2: true, 3: true}
+	for _, c := range []struct {
+		alive bool
+		want  []uint64
+	}{{false, []uint64{1, 2, 3}}, {true, []uint64{4, 5, 6}}} {
+		for node := range v.Vacated {
+			v.Alive[node] = c.alive
+		}
+		settle(t, v)
+		if got := v.Groups[1].Members; !sameNodes(got, c.want) {
+			t.Errorf("%+v: the group is to be on %v", c, got)
+		}
+	}
+}
