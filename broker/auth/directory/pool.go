@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -21,13 +22,24 @@ type pool struct {
 	config *Config
 	places chan struct{}
 
-	mu   sync.Mutex
-	idle []*idle
+	mu    sync.Mutex
+	idle  []*idle
+	first int // the index of the server to try first, until the time below
+	until time.Time
+}
+
+// passOverTime is how long a server that left a request unanswered is tried last.
+const passOverTime = 5 * time.Minute
+
+// link is a connection with the index of its server.
+type link struct {
+	*ldap.Conn
+	server int
 }
 
 // idle is an unused connection with the timer that closes it.
 type idle struct {
-	conn *ldap.Conn
+	conn *link
 	end  *time.Timer
 }
 
@@ -43,7 +55,7 @@ func (p *pool) use(ctx context.Context, do func(*ldap.Conn) error) error {
 	defer func() { <-p.places }()
 	for conn := p.take(); conn != nil; conn = p.take() {
 		err := p.run(ctx, conn, do)
-		if !broke(conn, err) || ctx.Err() != nil {
+		if !broke(conn.Conn, err) || ctx.Err() != nil {
 			return err
 		}
 	}
@@ -60,10 +72,14 @@ func broke(conn *ldap.Conn, err error) bool {
 }
 
 // run calls do on a connection, closing that if the context ends, and returns it to the pool if it is still usable.
-func (p *pool) run(ctx context.Context, conn *ldap.Conn, do func(*ldap.Conn) error) error {
+func (p *pool) run(ctx context.Context, conn *link, do func(*ldap.Conn) error) error {
 	conn.SetTimeout(p.config.Timeout)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	err := do(conn)
+	err := do(conn.Conn)
+	timedOut := ldap.IsErrorWithCode(err, ldap.ErrorNetwork) && !conn.IsClosing()
+	if timedOut || err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		p.passOver(conn.server)
+	}
 	if !stop() || conn.IsClosing() || ldap.IsErrorWithCode(err, ldap.ErrorNetwork) {
 		_ = conn.Close()
 		return err
@@ -72,7 +88,30 @@ func (p *pool) run(ctx context.Context, conn *ldap.Conn, do func(*ldap.Conn) err
 	return err
 }
 
-func (p *pool) take() *ldap.Conn {
+// passOver drops the idle connections to a server that does not answer, and has it tried last: it may hang and still accept connections.
+func (p *pool) passOver(server int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.first, p.until = server+1, time.Now().Add(passOverTime)
+	p.idle = slices.DeleteFunc(p.idle, func(i *idle) bool {
+		if i.conn.server != server {
+			return false
+		}
+		i.end.Reset(0)
+		return true
+	})
+}
+
+func (p *pool) firstServer() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Now().After(p.until) {
+		return 0
+	}
+	return p.first
+}
+
+func (p *pool) take() *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.idle) > 0 {
@@ -85,24 +124,27 @@ func (p *pool) take() *ldap.Conn {
 	return nil
 }
 
-func (p *pool) put(conn *ldap.Conn) {
+func (p *pool) put(conn *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.idle = append(p.idle, &idle{conn, time.AfterFunc(p.config.IdleTimeout, func() { _ = conn.Close() })})
 }
 
 // connect tries the servers in order until one is reachable. Each gets an equal share of the remaining time.
-func (p *pool) connect(ctx context.Context) (*ldap.Conn, error) {
+func (p *pool) connect(ctx context.Context) (*link, error) {
 	end, _ := ctx.Deadline()
 	if limit := time.Now().Add(p.config.Timeout); end.IsZero() || limit.Before(end) {
 		end = limit
 	}
 	var failed error
-	for i, server := range p.config.Servers {
+	first := p.firstServer()
+	for i := range p.config.Servers {
+		index := (first + i) % len(p.config.Servers)
+		server := p.config.Servers[index]
 		share := time.Until(end) / time.Duration(len(p.config.Servers)-i)
 		conn, err := p.dial(ctx, server, time.Now().Add(share))
 		if err == nil {
-			return conn, nil
+			return &link{conn, index}, nil
 		}
 		failed = errors.Join(failed, fmt.Errorf("the LDAP server %s: %w", server, err))
 	}
