@@ -52,6 +52,16 @@ func New(env Env) *Keys {
 
 // VHost returns the keys of a vhost, nil if it is not encrypted or does not exist. It may have to call the service.
 func (k *Keys) VHost(ctx context.Context, name string) (*VHost, error) {
+	if record := k.ifEncrypted(name); record != nil {
+		if v := k.vhost(record); v.has(record.Keys) || v.lags() { // Watch tries again: clients do not wait for a service that hangs
+			return v, nil
+		}
+	}
+	return k.refresh(ctx, name)
+}
+
+// refresh is VHost for a caller that needs the newest keys.
+func (k *Keys) refresh(ctx context.Context, name string) (*VHost, error) {
 	record := k.ifEncrypted(name)
 	if record == nil {
 		return nil, nil
@@ -172,9 +182,10 @@ func (k *Keys) encrypted(visit func(*topology.VHost, *VHost)) {
 
 // State is the state of an encrypted vhost on this node.
 type State struct {
-	VHost string
-	Err   error // why it is closed. nil: it is open
-	Unfit error // why it would be closed after a restart: see NoteFit
+	VHost   string
+	Err     error // why it is closed. nil: it is open
+	Unfit   error // why it would be closed after a restart: see NoteFit
+	Closing error // when and why it will be closed, unless the service confirms its key
 }
 
 // NoteFit records why the master key does not fit a vhost; nil if it fits.

@@ -27,7 +27,7 @@ type VHost struct {
 	period atomic.Pointer[period]              // the current period for sealing
 	known  *lru.Cache[periodName, cipher.AEAD] // ciphers of the periods of recently opened records
 
-	turn sync.Mutex // held while the service is called
+	turn chan struct{} // full while the service is called
 
 	mu        sync.RWMutex // guards what follows
 	keys      map[uint32]dataKey
@@ -37,6 +37,7 @@ type VHost struct {
 	asked     time.Time        // time of that call
 	confirmed time.Time        // time of the last success
 	closed    bool             // the key has not been confirmed for too long, or is lost
+	closing   error            // see State.Closing
 	unfit     error            // see Keys.NoteFit
 }
 
@@ -69,7 +70,7 @@ const (
 
 func newVHost(name string, of *Keys) *VHost {
 	known, _ := lru.New[periodName, cipher.AEAD](periodsKnown) // the size is valid
-	return &VHost{name: name, of: of, known: known, keys: map[uint32]dataKey{}, missed: map[uint32]int64{}}
+	return &VHost{name: name, of: of, known: known, turn: make(chan struct{}, 1), keys: map[uint32]dataKey{}, missed: map[uint32]int64{}}
 }
 
 // retryPause is the delay before a service that failed is called again.
@@ -80,8 +81,13 @@ func (v *VHost) open(ctx context.Context, s Service, keys []topology.VHostKey) e
 	if v.has(keys) {
 		return nil
 	}
-	v.turn.Lock()
-	defer v.turn.Unlock()
+	if !v.takeTurn(ctx) {
+		if v.isOpen() {
+			return nil
+		}
+		return fmt.Errorf("its key is still being unwrapped: %w", ctx.Err())
+	}
+	defer func() { <-v.turn }()
 	if now := v.of.ifEncrypted(v.name); now != nil && now.Keys[0].Number == keys[0].Number {
 		keys = now.Keys // the caller's may be older than those already unwrapped
 	}
@@ -100,6 +106,28 @@ func (v *VHost) open(ctx context.Context, s Service, keys []topology.VHostKey) e
 	return failed
 }
 
+// takeTurn reports whether the caller may call the service. It waits for another caller only until the context ends.
+func (v *VHost) takeTurn(ctx context.Context) bool {
+	select {
+	case v.turn <- struct{}{}:
+		return true
+	default:
+	}
+	select {
+	case v.turn <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// lags reports whether the vhost is open, but the service timed out on a change of its keys.
+func (v *VHost) lags() bool {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.period.Load() != nil && !v.closed && errors.Is(v.failed, context.DeadlineExceeded)
+}
+
 // isOpen reports whether the vhost has been opened, and not closed since.
 func (v *VHost) isOpen() bool {
 	v.mu.RLock()
@@ -112,7 +140,7 @@ func (v *VHost) state() State {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	if v.period.Load() != nil && !v.closed {
-		return State{VHost: v.name, Unfit: v.unfit}
+		return State{VHost: v.name, Unfit: v.unfit, Closing: v.closing}
 	}
 	return State{VHost: v.name, Err: v.failed}
 }
@@ -127,6 +155,7 @@ func (v *VHost) unwrap(ctx context.Context, s Service, keys []topology.VHostKey)
 		return err
 	}
 	v.keys, v.newest, v.confirmed, v.closed = unwrapped, keys[len(keys)-1].Number, v.asked, false
+	v.closing = nil
 	clear(v.missed)
 	v.known.Purge()
 	return v.begin(v.period.Load())
@@ -171,10 +200,14 @@ func (v *VHost) confirm(ctx context.Context, s Service, keys []topology.VHostKey
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err == nil {
-		v.confirmed = time.Now()
+		v.confirmed, v.closing = time.Now(), nil
 		return nil
 	}
 	if !errors.Is(err, ErrLost) && time.Since(last) < lasts {
+		if v.closing == nil && !errors.Is(err, context.Canceled) {
+			v.of.Logger.Warn().Err(err).Str("vhost", v.name).Time("at", last.Add(lasts)).Msg("the encrypted vhost will be closed unless the key service answers")
+		}
+		v.closing = fmt.Errorf("at %s, because %w", last.Add(lasts).UTC().Format(time.RFC3339), err)
 		return nil
 	}
 	v.closed, v.failed, v.asked = true, fmt.Errorf("%w: %w", errClosed, err), time.Now()
@@ -241,7 +274,7 @@ func (v *VHost) key(number uint32) ([]byte, error) {
 			v.mu.Unlock()
 			return nil, fmt.Errorf("the vhost has no key %d", number)
 		}
-		if _, err := v.of.VHost(ctx, v.name); err != nil {
+		if _, err := v.of.refresh(ctx, v.name); err != nil {
 			return nil, err
 		}
 		select {

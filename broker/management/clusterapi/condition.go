@@ -28,6 +28,7 @@ type condition struct {
 	StallMs  int64            `json:"stall_ms,omitempty"` // how long its disk has completed no write
 	Closed   []string         `json:"closed,omitempty"`   // encrypted vhosts that it cannot open, and why
 	Unfit    []string         `json:"unfit,omitempty"`    // open ones that the current master key could not reopen, and why
+	Closing  []string         `json:"closing,omitempty"`  // open ones whose key service fails, and when they will be closed
 	Forged   uint64           `json:"forged,omitempty"`   // sealed messages that failed authentication
 	Logins   string           `json:"logins,omitempty"`   // when and how an auth back end last failed
 	Alarms   []string         `json:"alarms"`
@@ -67,6 +68,9 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 			c.Closed = append(c.Closed, v.VHost+": "+cluster.OneLine(v.Err))
 		} else if v.Unfit != nil {
 			c.Unfit = append(c.Unfit, v.VHost+": "+cluster.OneLine(v.Unfit))
+		}
+		if v.Closing != nil {
+			c.Closing = append(c.Closing, v.VHost+": "+cluster.OneLine(v.Closing))
 		}
 	}
 	if err := s.Authority.Outage(); err != nil {

@@ -172,6 +172,9 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 	for _, unfit := range c.Unfit {
 		say(isError, "on node "+n.Name+" an encrypted vhost cannot be opened after a restart: "+unfit, "put the right master key back and send SIGHUP, or move the messages out")
 	}
+	for _, closing := range c.Closing {
+		say(isWarning, "on node "+n.Name+" an encrypted vhost will be closed: "+closing, "see that the key service is unsealed and the token valid; a restart closes the vhost at once")
+	}
 	if c.Forged > 0 {
 		say(isError, fmt.Sprintf("node %s has refused %s not what was sealed", n.Name, english.Count(c.Forged, "message that was", "messages that were")), "its log names them: somebody, or a disk, has changed them")
 	}
