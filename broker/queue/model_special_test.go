@@ -169,6 +169,9 @@ func (m *model) trim(q *modelQueue) {
 		for _, s := range q.segments {
 			sum += s.bytes
 		}
+		if m.format >= format.V3 { // the open segment does not count
+			sum -= q.segments[len(q.segments)-1].bytes
+		}
 		first := q.segments[0]
 		tooMuch, tooOld := q.c.MaxLengthBytes != None && sum > q.c.MaxLengthBytes, q.c.MaxAgeMs != None && first.newest+q.c.MaxAgeMs <= m.now
 		if !tooMuch && !tooOld {

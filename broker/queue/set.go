@@ -224,7 +224,7 @@ func (s *Set) processForReaders(q *queue, readers []*consumer) {
 	}
 	if q.config.Type == Stream {
 		s.feed(q, readers)
-		q.stream.Trim(q.config.MaxLengthBytes, q.config.MaxAgeMs, s.now, s.releaseBytes)
+		s.trim(q)
 		s.arm(q)
 		return
 	}

@@ -149,3 +149,12 @@ func (s *Set) seek(q *queue, c *consumer, from StreamOffset) {
 		c.cursor = t.Since(s.now - from.Value)
 	}
 }
+
+// trim applies a stream's retention. From format.V3 on the size limit is for closed segments, as in RabbitMQ.
+func (s *Set) trim(q *queue) {
+	limit := q.config.MaxLengthBytes
+	if s.format >= format.V3 && limit >= 0 && limit < q.stream.Bytes {
+		limit += q.stream.OpenBytes()
+	}
+	q.stream.Trim(limit, q.config.MaxAgeMs, s.now, s.releaseBytes)
+}

@@ -320,3 +320,14 @@ func TestStreamFilterOfALongValue(t *testing.T) {
 		equal(t, fmt.Sprint(len(test.filter)), fmt.Sprint(reader.nextBodies(ds, 2)), test.want)
 	}
 }
+
+func TestTheOpenSegmentOfAStreamDoesNotCountTowardItsSize(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	s := c.queue(amqp.Table{"x-queue-type": "stream", "x-max-length-bytes": int64(75_000), "x-stream-max-segment-size-bytes": int64(50_000)})
+	c.confirming()
+	for range 9 {
+		c.confirmed("", s, strings.Repeat(".", 10_000), nil)
+	}
+	equal(t, "the first offset", c.next(c.read(s, "first")).Headers["x-stream-offset"], any(int64(0)))
+}

@@ -161,6 +161,14 @@ func (t *Stream) LastEntry() uint64 {
 	return offset
 }
 
+// OpenBytes is the size of the last segment, which takes new messages.
+func (t *Stream) OpenBytes() int64 {
+	if len(t.segments) == 0 {
+		return 0
+	}
+	return t.segments[len(t.segments)-1].bytes
+}
+
 // Trim drops the oldest segments that exceed the size or age limit, but never the last segment; -1 is no limit.
 func (t *Stream) Trim(maxBytes, maxAge, now int64, visit func(*Run)) {
 	for len(t.segments) > 1 {
