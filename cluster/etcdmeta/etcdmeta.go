@@ -34,6 +34,8 @@ type Options struct {
 	Prefix string
 	// TTL is how long ephemeral pairs outlive a node that stops renewing its lease. Default 15 s.
 	TTL time.Duration
+	// NodesExpire reports whether all nodes expire each other's leases: see expire.go. If not, or if it is nil, etcd expires this node's.
+	NodesExpire func(context.Context) (bool, error)
 	// LeaseOf is another Store of the node, closed after this one, whose lease this one shares. Nil: it has a lease of its own.
 	LeaseOf *Store
 	// Timeout bounds a Commit; one with many operations gets more time. Default 4 s, so that a declaring client has an answer within 5.
@@ -73,11 +75,12 @@ type Store struct {
 // DefaultTTL is the default of Options.TTL.
 const DefaultTTL = 15 * time.Second
 
+// leastTTL is the shortest lease that etcd grants with its default election timeout.
+const leastTTL = 2 * time.Second
+
 // Open connects a node to the metadata. ctx bounds only the opening.
 func Open(ctx context.Context, o Options) (*Store, error) {
-	if o.TTL == 0 {
-		o.TTL = DefaultTTL
-	}
+	o.TTL = max(cmp.Or(o.TTL, DefaultTTL), leastTTL)
 	if o.Timeout == 0 {
 		o.Timeout = 4 * time.Second
 	}
@@ -101,6 +104,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	}
 	s.runs.Go(s.follow)
 	s.runs.Go(s.keepFence)
+	s.runs.Go(s.expireLeases)
 	if o.LeaseOf == nil {
 		s.runs.Go(s.keepAlive)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -13,9 +14,34 @@ import (
 
 // lease is the etcd lease of the node's ephemeral pairs. Without one, nothing ephemeral can be written.
 type lease struct {
+	grace atomic.Bool // the nodes expire it, not etcd
+
 	mu   sync.Mutex
 	now  clientv3.LeaseID
 	have chan struct{} // closed while there is a lease
+
+	answered time.Time // when etcd last granted or renewed it
+	since    time.Time // when etcd first did so after a long pause
+}
+
+// note records that etcd has granted or renewed the lease.
+func (l *lease) note(now time.Time, ttl time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.paused(now, ttl) {
+		l.since = now
+	}
+	l.answered = now
+}
+
+// paused reports whether etcd has been silent for so long that other nodes may have missed their renewals too. The caller holds the lock.
+func (l *lease) paused(now time.Time, ttl time.Duration) bool { return now.Sub(l.answered) > ttl*2/3 }
+
+// steady reports whether etcd has been answering for a whole TTL, in which every live node could renew its lease.
+func (l *lease) steady(now time.Time, ttl time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.paused(now, ttl) && now.Sub(l.since) >= ttl
 }
 
 func (l *lease) set(id clientv3.LeaseID) {
@@ -55,47 +81,81 @@ func (l *lease) wait(ctx context.Context) (clientv3.LeaseID, error) {
 func (s *Store) grant(ctx context.Context, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	response, err := s.Client.Grant(ctx, int64(max(s.TTL.Seconds(), 1)))
+	seconds, err := s.leaseSeconds(ctx)
+	var response *clientv3.LeaseGrantResponse
+	if err == nil {
+		response, err = s.Client.Grant(ctx, seconds)
+	}
 	if err != nil {
 		return fmt.Errorf("taking a lease: %w", unavailable(err))
 	}
+	s.lease.grace.Store(seconds > graceSeconds)
 	s.lease.set(response.ID)
+	s.lease.note(time.Now(), s.TTL)
 	return nil
+}
+
+// leaseSeconds returns the time after which etcd itself is to expire a new lease.
+func (s *Store) leaseSeconds(ctx context.Context) (int64, error) {
+	seconds := int64(s.TTL.Seconds())
+	if s.NodesExpire == nil {
+		return seconds, nil
+	}
+	byNodes, err := s.NodesExpire(ctx)
+	if byNodes {
+		seconds += graceSeconds
+	}
+	return seconds, err
 }
 
 // keepAlive renews the lease, and takes a new one when it is lost. In that case other nodes have seen this node's ephemeral pairs expire,
 // and so will this node.
 func (s *Store) keepAlive() {
 	for s.ctx.Err() == nil {
-		answers, err := s.Client.KeepAlive(s.ctx, s.lease.id())
-		if err == nil {
-			for answer := range answers { // until the lease is lost, or the store closed
-				s.verifyRevision(answer.Revision)
-			}
+		if s.lease.grace.Load() {
+			s.sleep(s.TTL / 3)
+		} else {
+			s.renewByStream()
 		}
-		if s.ctx.Err() != nil || s.leaseAlive() {
+		if s.leaseAlive() || s.ctx.Err() != nil {
 			continue
 		}
 		s.lease.set(0)
 		if errors.Is(s.CheckWitness(s.ctx), ErrSetBack) { // in a restored etcd, this node's number may be another's
 			return
 		}
-		s.Logger.Warn().Err(err).Msg("the node's lease is lost; taking another")
+		s.Logger.Warn().Msg("the node's lease is lost; taking another")
 		for pause := pauseLeast; s.grant(s.ctx, s.Timeout) != nil && s.ctx.Err() == nil; pause = min(2*pause, pauseMost) {
 			s.sleep(pause)
 		}
 	}
 }
 
-// leaseAlive waits until etcd answers, and reports whether the lease still exists. The client considers it lost when etcd is unavailable
-// for a whole TTL, but etcd restarts the TTL when it is back.
+// renewByStream has etcd's client renew a lease without grace, until it seems lost or the Store is closed. A member that is stopping takes
+// no new requests, but still serves the stream, and still expires leases.
+func (s *Store) renewByStream() {
+	answers, err := s.Client.KeepAlive(s.ctx, s.lease.id())
+	if err != nil {
+		return
+	}
+	for answer := range answers {
+		s.lease.note(time.Now(), s.TTL)
+		s.verifyRevision(answer.Revision)
+	}
+}
+
+// leaseAlive renews the lease as soon as etcd answers, and reports whether it still exists.
 func (s *Store) leaseAlive() bool {
 	for pause := pauseLeast; s.ctx.Err() == nil; pause = min(2*pause, pauseMost) {
 		ctx, cancel := context.WithTimeout(s.ctx, s.Timeout)
-		_, err := s.Client.KeepAliveOnce(ctx, s.lease.id())
+		revision, err := s.renew(ctx)
 		cancel()
-		if err == nil || errors.Is(err, rpctypes.ErrLeaseNotFound) {
-			return err == nil
+		if err == nil {
+			s.verifyRevision(revision)
+			return true
+		}
+		if errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			return false
 		}
 		s.sleep(pause)
 	}
@@ -104,8 +164,17 @@ func (s *Store) leaseAlive() bool {
 
 // Renew renews the node's lease immediately. Automatic renewal happens three times per TTL.
 func (s *Store) Renew(ctx context.Context) error {
-	_, err := s.Client.KeepAliveOnce(ctx, s.lease.id())
+	_, err := s.renew(ctx)
 	return unavailable(err)
+}
+
+func (s *Store) renew(ctx context.Context) (revision int64, err error) {
+	answer, err := s.Client.KeepAliveOnce(ctx, s.lease.id())
+	if err != nil {
+		return 0, err
+	}
+	s.lease.note(time.Now(), s.TTL)
+	return answer.Revision, nil
 }
 
 // EndLease revokes the lease of an ephemeral pair if it has not been renewed for longer than silent, in whole seconds, and reports whether it did.

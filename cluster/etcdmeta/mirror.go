@@ -2,6 +2,8 @@ package etcdmeta
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sort"
 	"sync"
 
@@ -12,9 +14,10 @@ import (
 type mirror struct {
 	mu       sync.Mutex
 	pairs    map[string]meta.KV
-	revision int64  // up to which the watch has delivered everything
-	changed  int64  // revision of the newest delivered change
-	digest   uint64 // of the pairs: see digestOf
+	leased   map[int64]int // how many pairs each lease holds
+	revision int64         // up to which the watch has delivered everything
+	changed  int64         // revision of the newest delivered change
+	digest   uint64        // of the pairs: see digestOf
 	recent   recent
 	watches  []func(meta.Event)
 	told     chan struct{} // closed when the revision rises
@@ -27,7 +30,22 @@ type waiting struct {
 	do       func()
 }
 
-func (m *mirror) init() { m.pairs, m.told = map[string]meta.KV{}, make(chan struct{}) }
+func (m *mirror) init() {
+	m.pairs, m.leased, m.told = map[string]meta.KV{}, map[int64]int{}, make(chan struct{})
+}
+
+// leases returns the leases that hold pairs, in order.
+func (m *mirror) leases() []int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Sorted(maps.Keys(m.leased))
+}
+
+func (m *mirror) countLeased(lease int64, pairs int) {
+	if m.leased[lease] += pairs; lease == 0 || m.leased[lease] == 0 {
+		delete(m.leased, lease)
+	}
+}
 
 // load returns all pairs, and registers watch for later events.
 func (m *mirror) load(watch func(meta.Event)) ([]meta.KV, int64) {
@@ -61,12 +79,14 @@ func (m *mirror) advance(e meta.Event) {
 	for _, kv := range e.Changes {
 		if old, there := m.pairs[kv.Key]; there {
 			m.digest -= digestOf(old)
+			m.countLeased(old.Life, -1)
 		}
 		if kv.Value == nil {
 			delete(m.pairs, kv.Key)
 		} else {
 			m.pairs[kv.Key] = kv
 			m.digest += digestOf(kv)
+			m.countLeased(kv.Life, 1)
 		}
 	}
 	m.notify(e)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
@@ -19,6 +20,21 @@ func (v *View) begin(t *meta.Txn, with format.Version) {
 	}
 	t.Guards = append(t.Guards, meta.Guard{Key: formatKey})
 	t.Ops = append(t.Ops, formatOp(with))
+}
+
+// FormatOf returns the format in force by a cluster's records, for a node that has no Registry yet. It is 0 if the cluster has not begun.
+func FormatOf(records map[string][]byte) format.Version {
+	v := newView()
+	if value, set := records[formatKey]; set {
+		_ = v.take(formatKey, value) // Open reports a record that cannot be read
+		return v.Format
+	}
+	for key := range records {
+		if strings.HasPrefix(key, knownPrefix) {
+			return v.Format
+		}
+	}
+	return 0
 }
 
 func formatOp(to format.Version) meta.Op {

@@ -36,6 +36,7 @@ const (
 	//   - groups that know which metadata they are configured from
 	//   - dead letters that are not routed by their CC header
 	//   - letters whose numbers keep rising in a group's next era
+	//   - nodes that expire each other's leases in etcd
 	V3 Version = 3
 	// Newest is the highest format that this program knows.
 	Newest = V3

@@ -230,7 +230,8 @@ func (n *Node) join(ctx context.Context, self membership.Node) (membership.Node,
 
 func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Store) (*etcdmeta.Store, error) {
 	o := etcdmeta.Options{
-		Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.setBack, Witness: n.witness.Load, Members: n.etcdMembers, Logger: n.Logger,
+		Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.setBack, Witness: n.witness.Load, Members: n.etcdMembers,
+		NodesExpire: n.nodesExpire, Logger: n.Logger,
 	}
 	if n.Embed != nil {
 		o.Embedded, o.MaxOps, o.MaxBytes = true, etcdmeta.EmbeddedMaxOps, etcdmeta.EmbeddedMaxBytes

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"syscall"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/store/format"
@@ -52,4 +55,21 @@ func (n *Node) endIfDead(ctx context.Context, other membership.Node) {
 	if errors.Is(err, syscall.ECONNREFUSED) && n.nodesPart.EndLease(ctx, membership.AliveKey(other.ID), deadAfter) {
 		n.Logger.Warn().Str("node", other.Name).Msg("a node has died: nobody listens at its address, and it does not renew its lease, which is ended now")
 	}
+}
+
+// nodesExpire reports whether all nodes expire each other's leases, as they do from format.V3 on. For a new cluster it anticipates adopt.
+func (n *Node) nodesExpire(ctx context.Context) (bool, error) {
+	response, err := n.client.Get(ctx, n.Prefix+membersPart, clientv3.WithPrefix())
+	if err != nil {
+		return false, err
+	}
+	records := map[string][]byte{}
+	for _, kv := range response.Kvs {
+		records[strings.TrimPrefix(string(kv.Key), n.Prefix+membersPart)] = kv.Value
+	}
+	if inForce := membership.FormatOf(records); inForce != 0 || n.Local == nil { // a node that departs has no store open
+		return inForce >= format.V3, nil
+	}
+	own, _, err := n.Local.Load(ctx, nil)
+	return len(own) == 0 || n.Directory.Format() >= format.V3, err
 }

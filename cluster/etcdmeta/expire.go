@@ -1,0 +1,84 @@
+package etcdmeta
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// etcd expires the leases of healthy nodes if it was frozen or unreachable for a TTL, and so may a member that was frozen while it led. A lease
+// is therefore taken for its TTL plus a long grace, and the other nodes revoke it when only the grace is left.
+const (
+	// graceSeconds is the same in all versions: a lease of more seconds is one that the nodes expire.
+	graceSeconds = 7 * 24 * 60 * 60
+	// expireEvery is how often a node looks for leases that may be over.
+	expireEvery = 500 * time.Millisecond
+	// watchers is how many nodes watch each lease, so that etcd's load does not grow with the square of their number.
+	watchers = 2
+)
+
+// expiry revokes the leases of silent nodes that hold pairs of a Store. owner: Store.expireLeases
+type expiry struct {
+	*Store
+	holds map[int64]time.Time // by lease: it is not over before then
+}
+
+func (s *Store) expireLeases() {
+	e := expiry{Store: s, holds: map[int64]time.Time{}}
+	for s.sleep(expireEvery); s.ctx.Err() == nil; s.sleep(expireEvery) {
+		e.round(time.Now)
+	}
+}
+
+// round checks the leases that follow this node's own, in a ring, until enough of them hold.
+func (e *expiry) round(now func() time.Time) {
+	own, all := int64(e.lease.id()), e.mirror.leases()
+	maps.DeleteFunc(e.holds, func(_ int64, until time.Time) bool { return !now().Before(until) })
+	at, _ := slices.BinarySearch(all, own)
+	holding := 0
+	for _, id := range slices.Concat(all[at:], all[:at]) {
+		if id == own || holding == watchers {
+			continue
+		}
+		if _, holds := e.holds[id]; holds || e.check(id, now) {
+			holding++
+		}
+	}
+}
+
+// check revokes a lease if it is over, and reports whether it may still hold.
+func (e *expiry) check(id int64, now func() time.Time) (holds bool) {
+	ctx, cancel := context.WithTimeout(e.ctx, e.Timeout)
+	defer cancel()
+	left, err := e.Client.TimeToLive(ctx, clientv3.LeaseID(id))
+	switch {
+	case err != nil:
+		return true
+	case !overdue(left):
+		e.holds[id] = now().Add(time.Duration(left.TTL%graceSeconds) * time.Second)
+		return left.TTL >= 0
+	case !e.lease.steady(now(), e.TTL) || !e.stillOverdue(ctx, left.ID):
+		return true
+	}
+	if _, err = e.Client.Revoke(ctx, left.ID); err == nil {
+		e.Logger.Info().Int64("lease", id).Msg("a node has not renewed its lease, which is ended now")
+	}
+	return false
+}
+
+func overdue(left *clientv3.LeaseTimeToLiveResponse) bool {
+	return left.GrantedTTL > graceSeconds && left.TTL < graceSeconds
+}
+
+// stillOverdue asks again, and believes only a member in the newest term: a deposed leader answers without knowing of later renewals.
+func (e *expiry) stillOverdue(ctx context.Context, id clientv3.LeaseID) bool {
+	newest, err := e.Client.Get(ctx, e.Prefix, clientv3.WithKeysOnly())
+	if err != nil {
+		return false
+	}
+	left, err := e.Client.TimeToLive(ctx, id)
+	return err == nil && left.RaftTerm >= newest.Header.RaftTerm && overdue(left)
+}

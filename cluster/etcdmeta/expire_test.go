@@ -1,0 +1,96 @@
+package etcdmeta
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/warrenmq/warren/store/meta"
+)
+
+// withGrace opens a node whose lease the others expire, with one ephemeral pair.
+func (s *server) withGrace(key string, ttl time.Duration) *node {
+	s.t.Helper()
+	n := s.open(Options{TTL: ttl, NodesExpire: func(context.Context) (bool, error) { return true, nil }})
+	n.commit(meta.Txn{Ops: []meta.Op{{Key: key, Value: []byte("1"), Ephemeral: true}}})
+	return n
+}
+
+// die stops a node without revoking its lease.
+func (n *node) die() {
+	n.stop()
+	n.runs.Wait()
+}
+
+func TestNodesExpireTheLeasesOfAllThatAreSilent(t *testing.T) {
+	s := newServer(t)
+	var living []string
+	for i := range 4 * watchers { // several dead ones in a row, and more living ones than one node watches
+		if n := s.withGrace(fmt.Sprint(i), 3*time.Second); i <= watchers {
+			living = append(living, fmt.Sprint(i, "=1"))
+		} else {
+			n.die()
+		}
+	}
+	witness := s.open(Options{TTL: time.Hour}) // it expires nothing within an hour
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for seen := witness.Revision(); !slices.Equal(witness.all(), living); seen = witness.Revision() {
+		if witness.mirror.wait(ctx, seen+1) != nil {
+			t.Fatalf("there are %q, want %q", witness.all(), living)
+		}
+	}
+}
+
+// aged is a member of etcd that has seen no renewal for some seconds, and may be some terms behind.
+type aged struct {
+	clientv3.Lease
+	seconds int64
+	terms   uint64
+}
+
+func (a aged) TimeToLive(ctx context.Context, id clientv3.LeaseID, o ...clientv3.LeaseOption) (*clientv3.LeaseTimeToLiveResponse, error) {
+	left, err := a.Lease.TimeToLive(ctx, id, o...)
+	if err == nil {
+		left.TTL, left.RaftTerm = left.TTL-a.seconds, left.RaftTerm-a.terms
+	}
+	return left, err
+}
+
+func TestWhenALeaseIsExpired(t *testing.T) {
+	const ttl = time.Hour
+	for name, c := range map[string]struct {
+		etcd    aged
+		answers []int // the minutes at which etcd answered the watching node; it looks at minute 120
+		expired bool
+	}{
+		"silent for its TTL":         {aged{seconds: 3601}, []int{40, 80, 119}, true},
+		"silent for less":            {aged{seconds: 3000}, []int{40, 80, 119}, false},
+		"a deposed leader says so":   {aged{seconds: 3601, terms: 1}, []int{40, 80, 119}, false},
+		"etcd is back this moment":   {aged{seconds: 3601}, []int{0, 30, 60}, false},
+		"etcd has been back briefly": {aged{seconds: 3601}, []int{0, 30, 90, 119}, false},
+		"etcd has been back a while": {aged{seconds: 3601}, []int{0, 55, 90, 119}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newServer(t)
+			owner := s.withGrace("pair", ttl)
+			watcher := s.open(Options{TTL: ttl})
+			watcher.die()
+			watcher.ctx, c.etcd.Lease = t.Context(), watcher.Client.Lease
+			watcher.Client.Lease = c.etcd
+			began := time.Now()
+			for _, minute := range c.answers {
+				watcher.lease.note(began.Add(time.Duration(minute)*time.Minute), ttl)
+			}
+			e := expiry{Store: watcher.Store, holds: map[int64]time.Time{}}
+			e.round(func() time.Time { return began.Add(2 * ttl) })
+			if err := owner.Renew(t.Context()); (err != nil) != c.expired {
+				t.Errorf("want expired %v; the renewal says %v", c.expired, err)
+			}
+		})
+	}
+}
