@@ -37,3 +37,17 @@ func TestOneJobTooManyIsRefusedAtOnce(t *testing.T) {
 		t.Error(got.body)
 	}
 }
+
+func TestACancellationThatWasNotAppliedIsNoSuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.do(201, "PUT", "/queues/%2F/q", "")
+		w.do(201, "POST", "/queues/%2F/q/moves", `{"to":"nowhere"}`)
+		job := "/jobs/" + at(w.get("/jobs").([]any)[0], "id").(string)
+		synctest.Wait()
+		w.disk.stalled = make(chan oplog.Batch, 1)
+		w.do(503, "DELETE", job, "")
+		w.disk.stalled = nil
+		w.do(200, "DELETE", job, "")
+	})
+}

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,15 +12,45 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// AtLeader has the leader of a group answer a question, on this node or another.
+// ErrNotLed is an api.ErrSilent for a question that has reached no leader, and so has had no effect.
+var ErrNotLed = fmt.Errorf("%w", api.ErrSilent)
+
+// These are how long a request waits for a change of leader, and its first pause.
+const (
+	handoverTime  = time.Second
+	handoverPause = 10 * time.Millisecond
+)
+
+// AcrossHandover repeats try while it asks for that, for as long as a change of leader may take.
+func AcrossHandover(ctx context.Context, try func() (again bool)) {
+	until := time.Now().Add(handoverTime)
+	for pause := handoverPause; try() && time.Now().Before(until); pause *= 2 {
+		select {
+		case <-time.After(min(pause, time.Until(until))):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// AtLeader has the leader of a group answer a question, on this node or another. The question must be safe to repeat.
 func AtLeader[A, R any](ctx context.Context, ask *Question[A, R], id uint64, args A) (said R, err error) {
+	AcrossHandover(ctx, func() bool {
+		said, err = AtLeaderOnce(ctx, ask, id, args)
+		return errors.Is(err, api.ErrSilent)
+	})
+	return said, err
+}
+
+// AtLeaderOnce is AtLeader with a single attempt.
+func AtLeaderOnce[A, R any](ctx context.Context, ask *Question[A, R], id uint64, args A) (said R, err error) {
 	s := ask.self
 	if s.Group(id) != nil {
 		return ask.answer(ctx, args)
 	}
 	leader := s.leaderOf(ctx, id)
 	if !slices.Contains(s.Others(), leader) {
-		return said, api.ErrSilent
+		return said, ErrNotLed
 	}
 	if said, err = ask.Of(ctx, leader, args); err != nil {
 		return said, s.unanswered(leader)
@@ -82,7 +114,7 @@ func (s *Self) entryHere(ctx context.Context, id uint64) (uint64, error) {
 func AtFollower[A Search[A], R any](ctx context.Context, ask *Question[A, R], id uint64, args A) (said R, err error) {
 	s := ask.self
 	if node := s.followerOf(id); node != 0 {
-		entry, err := AtLeader(ctx, s.askEntry, id, id)
+		entry, err := AtLeaderOnce(ctx, s.askEntry, id, id)
 		if err == nil {
 			brief := *ask
 			brief.time = followerTime

@@ -120,3 +120,40 @@ func TestTheLeaderIsFoundFromOutsideItsGroup(t *testing.T) {
 		}
 	}
 }
+
+// TestAQuestionOutlastsAHandover: the old leader has resigned, then none is known, then the new one is not ready.
+func TestAQuestionOutlastsAHandover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leaders := []uint64{2, 0, 3, 3}
+		s := NewSelf(Broker{Logger: zerolog.Nop(), Nodes: &Cluster{
+			Self:    1,
+			Wanted:  func() map[uint64]GroupWish { return nil },
+			Nodes:   func() []Node { return []Node{{ID: 1, Alive: true}, {ID: 2, Alive: true}, {ID: 3, Alive: true}} },
+			Members: func(uint64) []uint64 { return []uint64{1, 2, 3} },
+			Leader: func(uint64) (node uint64) {
+				if len(leaders) > 0 {
+					node, leaders = leaders[0], leaders[1:]
+				}
+				return node
+			},
+			Ask: func(context.Context, uint64, []byte) ([]byte, error) {
+				if len(leaders) > 0 {
+					return nil, ErrNoAnswer
+				}
+				return []byte("7"), nil
+			},
+		}})
+		s.Groups = func() []*group.Group { return nil }
+		if said, err := AtLeader(t.Context(), s.askEntry, 5, 5); said != 7 || err != nil {
+			t.Errorf("%d, %v", said, err)
+		}
+		begun := time.Now()
+		if _, err := AtLeader(t.Context(), s.askEntry, 5, 5); !errors.Is(err, ErrNotLed) || time.Since(begun) != handoverTime {
+			t.Errorf("without a leader: %v after %v", err, time.Since(begun))
+		}
+		leaders = []uint64{2, 3}
+		if _, err := AtLeaderOnce(t.Context(), s.askEntry, 5, 5); err == nil || errors.Is(err, ErrNotLed) {
+			t.Errorf("a question that may have had an effect: %v", err)
+		}
+	})
+}

@@ -22,6 +22,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/format"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // jobOrder is a request to a queue's leader concerning a job.
@@ -39,6 +40,8 @@ type jobView struct {
 	Now   int64     `json:"now"`   // log time
 	Full  []uint64  `json:"full"`  // target queues that reject the job's messages
 	Wrong string    `json:"wrong"` // why the job was not started
+	// NotLed means that the node does not lead the group, and has not proposed the start of the job.
+	NotLed bool `json:"not_led,omitempty"`
 }
 
 // moveMessages starts a job that moves messages out of a queue.
@@ -202,8 +205,10 @@ var errJobUncertain = &api.Failure{
 
 // askLeader has the leader of a job's queue carry out an order.
 func (q *request) askLeader(order jobOrder) (jobView, error) {
-	view, err := cluster.AtLeader(q.Context(), q.askJob, q.Catalog.QueueByID(order.Queue).Group, order)
+	view, err := q.sendOrder(order)
 	switch {
+	case errors.Is(err, cluster.ErrNotLed):
+		return view, err
 	case err == nil && view.Wrong != "":
 		return view, api.BadRequest(view.Wrong)
 	case order.Number == 0 && view.Job.Number == 0 && (err == nil || errors.Is(err, api.ErrSilent) || errors.Is(err, group.ErrNoAnswer)):
@@ -216,6 +221,42 @@ func (q *request) askLeader(order jobOrder) (jobView, error) {
 	return view, nil
 }
 
+// sendOrder sends an order to the leader of its queue. The start of a job is repeated only if it was certainly not proposed.
+func (q *request) sendOrder(order jobOrder) (view jobView, err error) {
+	ctx, id := q.Context(), q.Catalog.QueueByID(order.Queue).Group
+	if order.Number != 0 {
+		return cluster.AtLeader(ctx, q.askJob, id, order)
+	}
+	cluster.AcrossHandover(ctx, func() bool {
+		if view, err = cluster.AtLeaderOnce(ctx, q.askJob, id, order); view.NotLed {
+			err = cluster.ErrNotLed
+		}
+		return errors.Is(err, cluster.ErrNotLed)
+	})
+	return view, err
+}
+
+// notLed is the answer to an order on a node that does not lead the queue.
+func (o *jobOrder) notLed() (jobView, error) {
+	if o.Number == 0 {
+		return jobView{NotLed: true}, nil // another node cannot tell an error from a lost answer
+	}
+	return jobView{}, api.ErrSilent
+}
+
+// carry proposes an order, and waits until it is applied. A change of state is not awaited from the next leader, since it can be repeated.
+func (o *jobOrder) carry(ctx context.Context, g *group.Group, b *queue.Batch) error {
+	deposed := false
+	err := g.CarryCopy(ctx, b, func(set *queue.Set) bool {
+		deposed = o.Number != 0 && !g.Leading()
+		return deposed || slices.ContainsFunc(set.Jobs(queue.ID(o.Queue)), o.done)
+	})
+	if err == nil && deposed {
+		return api.ErrSilent
+	}
+	return err
+}
+
 // jobHere carries out an order for a queue that is led here, and returns the job's resulting status.
 func (s *API) jobHere(ctx context.Context, order jobOrder) (view jobView, err error) {
 	one := s.Editor.Catalog().QueueByID(order.Queue)
@@ -224,33 +265,41 @@ func (s *API) jobHere(ctx context.Context, order jobOrder) (view jobView, err er
 	}
 	g, id := s.Group(one.Group), queue.ID(one.ID)
 	if g == nil {
-		return view, api.ErrSilent
+		return order.notLed()
 	}
-	view.Now = s.Clock()
+	view, err = group.Asked(ctx, g, func(set *queue.Set) jobView {
+		if order.Number == 0 {
+			return jobView{Wrong: whyNoJob(set, id)}
+		}
+		return order.among(s.jobsOf(g, set, id))
+	})
 	var b queue.Batch
 	switch {
+	case err != nil || view.Wrong != "":
+		return view, err
 	case order.Number == 0:
-		view.Wrong, err = group.Asked(ctx, g, func(set *queue.Set) string { return whyNoJob(set, id) })
-		if view.Wrong != "" || err != nil {
-			return view, err
-		}
 		b.Add(&queue.StartJob{Queue: id, Task: order.Task})
-	case order.State != "":
+	case order.State == "" || view.Job.Number == 0:
+		return view, nil
+	default:
 		b.Add(&queue.SetJob{Queue: id, Job: order.Number, State: jobStates[order.State]})
 	}
-	if b.Len() > 0 {
-		done := func(set *queue.Set) bool { return slices.ContainsFunc(set.Jobs(id), order.done) }
-		if err := g.Carry(ctx, &b, done); err != nil && !errors.Is(err, group.ErrNoAnswer) {
-			return view, api.ErrSilent
-		}
+	if err := order.carry(ctx, g, &b); errors.Is(err, oplog.ErrNotLeading) {
+		return order.notLed()
+	} else if err != nil {
+		return view, api.ErrSilent
 	}
-	list, err := group.Asked(ctx, g, func(set *queue.Set) []jobView { return s.jobsOf(g, set, id) })
+	return group.AskedCopy(ctx, g, func(set *queue.Set) jobView { return order.among(s.jobsOf(g, set, id)) })
+}
+
+// among returns the job that the order concerns; the zero value if it is not in the list.
+func (o *jobOrder) among(list []jobView) jobView {
 	for _, v := range list {
-		if v.Job.Number == order.Number || order.Number == 0 && bytes.Equal(v.Job.Task, order.Task) {
-			view = v
+		if v.Job.Number == o.Number || o.Number == 0 && bytes.Equal(v.Job.Task, o.Task) {
+			return v
 		}
 	}
-	return view, err
+	return jobView{}
 }
 
 // whyNoJob returns why no job can be started on a queue, or "" if one can.
