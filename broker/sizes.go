@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -34,17 +35,15 @@ func (g *groups) copiesOf(c *topology.Catalog, q *topology.Queue) int64 {
 }
 
 // hasQuorum reports whether a majority of a group's members are alive and reachable, as far as is known. A lease outlasts its node by seconds.
+// During a move the new members may have no vote yet, so the nodes that are to leave are missed too.
 func (g *groups) hasQuorum(id uint64) bool {
-	members, lives := g.copies.Layout().Of(id).Members, 0
 	if g.alive.Load() == nil {
 		return true
 	}
-	for _, node := range members {
-		if node == g.node || g.inTouch(node) {
-			lives++
-		}
-	}
-	return 2*lives > len(members)
+	of := g.copies.Layout().Of(id)
+	there := func(node uint64) bool { return node == g.node || g.inTouch(node) }
+	missed := slices.DeleteFunc(slices.Concat(of.Members, of.Former), there)
+	return 2*len(missed) < len(of.Members) && (of.From == 0 || there(of.From))
 }
 
 // prepare requests groups for queues with this many replicas, and waits until one exists.

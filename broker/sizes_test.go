@@ -119,3 +119,23 @@ func TestAGroupThatIsWanted(t *testing.T) {
 		t.Error(in)
 	}
 }
+
+func TestTheTargetsOfAnInterruptedMoveAreNoQuorum(t *testing.T) {
+	for _, c := range []struct {
+		place Placement
+		want  bool
+	}{
+		{Placement{Members: []uint64{2}, From: 3}, true},
+		{Placement{Members: []uint64{2}, From: 4}, false},
+		{Placement{Members: []uint64{1, 2, 3}, From: 4}, false},
+		{Placement{Members: []uint64{1, 2, 3}, Former: []uint64{4}}, true},
+		{Placement{Members: []uint64{1, 2, 3}, Former: []uint64{4, 5}}, false},
+		{Placement{Members: []uint64{1, 2, 5}, Former: []uint64{4}}, false},
+	} {
+		g := &groups{node: 1, cluster: &Cluster{Reachable: func(uint64) bool { return true }}, copies: copies.New(1, nil, map[uint64]Placement{7: c.place})}
+		g.alive.Store(&map[uint64]uint64{1: 1, 2: 1, 3: 1})
+		if got := g.hasQuorum(7); got != c.want {
+			t.Errorf("%+v: %v", c.place, got)
+		}
+	}
+}

@@ -31,10 +31,10 @@ func (v *View) CheckCopy(uuid string, number uint64) error {
 	return nil
 }
 
-// Held returns the groups that a node is to have, and those of them that no other node has.
+// Held returns the groups that a node is to have or has yet to leave, and those of them that no other node has.
 func (v *View) Held(node uint64) (groups, alone []uint64) {
 	for id, g := range v.Groups {
-		if slices.Contains(g.Members, node) || g.From == node {
+		if slices.Contains(g.Members, node) || slices.Contains(g.Former, node) || g.From == node {
 			groups = append(groups, id)
 		}
 	}

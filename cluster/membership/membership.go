@@ -64,6 +64,9 @@ type Group struct {
 	Prefer uint64 `json:"prefer,omitempty"`
 	// From is the node that was its only member, for as long as the members may not have everything yet; then 0.
 	From uint64 `json:"from,omitempty"`
+	// Former are nodes that were taken out of Members, and may still vote or have the only copies. The leader clears it once the group has
+	// arrived. Since format.V3.
+	Former []uint64 `json:"former,omitempty"`
 	// Added are members that stay beyond Size, and Barred are nodes that get no member, both by an operator's order. Since format.V3.
 	Added  []uint64 `json:"added,omitempty"`
 	Barred []uint64 `json:"barred,omitempty"`

@@ -131,7 +131,7 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 		first = []uint64{survivor}
 	}
 	g.Members, g.First, g.Prefer, g.From, g.Kept = slices.Clone(first), slices.Clone(first), 0, 0, survivor
-	g.Added, g.Barred = nil, nil
+	g.Added, g.Barred, g.Former = nil, nil, nil
 	g.Era++
 	var away []meta.Guard
 	for _, id := range lost {

@@ -102,13 +102,13 @@ func (c *Controller) Step(ctx context.Context) {
 	}
 }
 
-// arrivals returns the updated records of groups that had a single copy and have completed their move, as their leader on this node knows.
-// A group that was moving to a node that is not alive stays where it is.
+// arrivals returns the updated records of groups that have completed their move, as their leader on this node knows.
+// An only copy that was moving to a node that is not alive stays where it is.
 func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64]membership.Group {
 	done := map[uint64]membership.Group{}
 	for _, s := range list {
 		g, ok := v.Groups[s.Group]
-		if !ok || g.From == 0 || s.Leader != self {
+		if !ok || g.From == 0 && len(g.Former) == 0 || s.Leader != self {
 			continue
 		}
 		switch {
@@ -118,7 +118,7 @@ func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64
 		default:
 			continue
 		}
-		g.From = 0
+		g.From, g.Former = 0, nil
 		done[s.Group] = g
 	}
 	return done

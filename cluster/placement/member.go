@@ -30,7 +30,8 @@ func AddMember(v *membership.View, id, node uint64) (membership.Group, error) {
 	if len(g.Members) == 1 && g.From == 0 {
 		g.From = g.Members[0]
 	}
-	g.Members, g.Added, g.Barred = with(g.Members, node), with(g.Added, node), except(g.Barred, node)
+	setMembers(v, &g, with(g.Members, node))
+	g.Added, g.Barred = with(g.Added, node), except(g.Barred, node)
 	return g, nil
 }
 
@@ -56,7 +57,8 @@ func DeleteMember(v *membership.View, w Wishes, id, node uint64) (membership.Gro
 	if len(left) == 1 {
 		g.From = node // the remaining member may not have everything yet
 	}
-	g.Members, g.Added, g.Barred = left, except(g.Added, node), with(g.Barred, node)
+	setMembers(v, &g, left)
+	g.Added, g.Barred = except(g.Added, node), with(g.Barred, node)
 	return g, nil
 }
 

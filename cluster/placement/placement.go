@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/cluster/membership"
+	"github.com/warrenmq/warren/store/format"
 )
 
 // Sizes of groups.
@@ -224,11 +225,20 @@ func (a *assignment) put(id uint64, size int, members []uint64, added ...uint64)
 			g.From = gone
 		}
 	}
-	g.Size, g.Members = size, members
+	g.Size = size
+	setMembers(a.view, &g, members)
 	if g.Added = among(slices.Concat(g.Added, added), members); len(g.Added) == 0 {
 		g.Added = nil
 	}
 	a.changed[id] = g
+}
+
+// setMembers changes the members of a group, and remembers those that are to leave.
+func setMembers(v *membership.View, g *membership.Group, members []uint64) {
+	if v.Format >= format.V3 { // leaders of the first release would never clear it
+		g.Former = slices.DeleteFunc(slices.Concat(g.Former, g.Members), func(node uint64) bool { return slices.Contains(members, node) })
+	}
+	g.Members = members
 }
 
 // without removes the member on the most loaded node.

@@ -132,6 +132,7 @@ type GroupPeer struct {
 // GroupWish is the desired state of a group.
 type GroupWish struct {
 	Members   []uint64 // the nodes that should hold it
+	Former    []uint64 // the nodes that are to leave it, and may still hold it
 	Size      int      // desired number of members, given enough nodes
 	Reachable int      // desired number of members with the current nodes
 	Alone     uint64   // the only node that holds it, or the only one certain to have all its data; 0: there are others

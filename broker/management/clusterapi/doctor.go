@@ -301,8 +301,10 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 // leaderAdvice returns the advice for a group that has no leader but can still elect one.
 func (g *groupView) leaderAdvice(names func(uint64) string) string {
 	holders := slices.Clone(g.wanted.Members)
-	if from := g.wanted.Alone; from != 0 && !slices.Contains(holders, from) {
-		holders = append(holders, from)
+	for node, m := range g.members {
+		if !m.removed && !slices.Contains(holders, node) && (node == g.wanted.Alone || slices.Contains(g.wanted.Former, node)) {
+			holders = append(holders, node)
+		}
 	}
 	away := slices.DeleteFunc(holders, func(node uint64) bool { m := g.members[node]; return m != nil && m.answers })
 	if len(away) == 0 {

@@ -124,11 +124,20 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 		}
 	}
 	g.term = newest
-	if from := wanted.Alone; from != 0 && len(best.Voters) == 0 && g.members[from] == nil { // the targets of a move have received nothing yet
-		g.members[from] = &memberView{state: "absent"}
+	if len(best.Voters) == 0 { // the targets of a move have received nothing yet
+		g.addSources(alive)
 	}
 	g.classify(&best, alive)
 	return g
+}
+
+// addSources adds the nodes that the group is moving away from, unless they have left the cluster.
+func (g *groupView) addSources(alive map[uint64]bool) {
+	for _, node := range append([]uint64{g.wanted.Alone}, g.wanted.Former...) {
+		if _, known := alive[node]; known && g.members[node] == nil {
+			g.members[node] = &memberView{state: "absent"}
+		}
+	}
 }
 
 // classify sets the state of each member.

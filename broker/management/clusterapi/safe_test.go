@@ -229,3 +229,23 @@ func TestAnEmptyMemberDoesNotHideTheVoters(t *testing.T) {
 		}
 	}
 }
+
+// TestFormerMembersCountUntilAnotherHasACopy: all voters failed after the record was rewritten, and 5 and 6 were forgotten since.
+func TestFormerMembersCountUntilAnotherHasACopy(t *testing.T) {
+	c := scene{
+		nodes: []uint64{1, 2, 3, 4}, mute: []uint64{3}, said: map[uint64]cluster.GroupMember{1: {}, 2: {}, 4: {}},
+		wish: cluster.GroupWish{Members: []uint64{1, 2, 4}, Former: []uint64{3, 5, 6}, Size: 3, Reachable: 3},
+	}
+	check := func(said, want string) {
+		t.Helper()
+		if !strings.Contains(said, want) {
+			t.Errorf("%q, want %q", said, want)
+		}
+	}
+	advice := func(q *request) string { return q.groupViews(t.Context())[0].complaints(q.Names(), 1)[0].Do }
+	check(refusal(c.request(t).giveUpGroup()), "not known to be dead: n3")
+	check(advice(c.request(t)), "start the nodes that hold it: n3")
+	c.mute, c.down = nil, c.mute
+	check(advice(c.request(t)), "start n3;")
+	check(refusal(c.request(t).forgetNode()), "no other node shows a copy")
+}

@@ -47,3 +47,16 @@ func TestReplicasByHandWaitForTheUpgrade(t *testing.T) {
 		t.Errorf("afterwards: %+v", now)
 	}
 }
+
+func TestANodeThatHasNotRunIsNotResetDuringItsMove(t *testing.T) {
+	v := &membership.View{
+		Alive:  map[uint64]bool{4: true, 5: true, 6: true},
+		Groups: map[uint64]membership.Group{1: {Members: []uint64{4, 5, 6}, Former: []uint64{1, 2, 3}}},
+	}
+	if dispensable(v, 1, nil) == nil {
+		t.Error("a node that may have the last copy is dispensable")
+	}
+	if err := dispensable(v, 1, map[uint64][]uint64{}); err != nil {
+		t.Errorf("after it has dropped its copy: %v", err)
+	}
+}
