@@ -70,7 +70,7 @@ func openTransit(v *settings.Values, at string) (sealing.Service, error) {
 		},
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	c.Transport, transport.Proxy = transport, ByProxy
+	c.Transport, transport.Proxy, transport.HTTP2 = transport, ByProxy, pinging()
 	if authorities := v.Text("encryption.transit.cacertfile"); authorities != "" {
 		pool, err := pemfile.Authorities(authorities)
 		if err != nil {

@@ -179,7 +179,7 @@ func (l *logins) httpService() (auth.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	connect := milliseconds(v.Number("auth_http.connection_timeout"))
+	connect := milliseconds(cmp.Or(v.Number("auth_http.connection_timeout"), v.Number("auth_http.request_timeout")))
 	return httpservice.New(httpservice.Config{
 		User: v.Text("auth_http.user_path"), VHost: v.Text("auth_http.vhost_path"), Resource: v.Text("auth_http.resource_path"), Topic: v.Text("auth_http.topic_path"),
 		Post: v.Text("auth_http.http_method") == "post", Timeout: milliseconds(v.Number("auth_http.request_timeout")),
@@ -190,10 +190,23 @@ func (l *logins) httpService() (auth.Backend, error) {
 // connectionsMax bounds how many connections to a server are open at a time; further requests wait.
 const connectionsMax = 128
 
-// overHTTP makes a transport for a server. connect is the timeout for connecting; 0: none.
+const (
+	// connectTime is the default timeout for connecting, and for the TLS handshake. Both outlive their request, and count against connectionsMax.
+	connectTime = 10 * time.Second
+	// pingTime is how long an HTTP/2 connection may be silent before it is pinged, and then again before it is closed.
+	pingTime = 5 * time.Second
+)
+
+// pinging detects an HTTP/2 connection that hangs. All requests share it, and their timeouts do not close it.
+func pinging() *http.HTTP2Config {
+	return &http.HTTP2Config{SendPingTimeout: pingTime, PingTimeout: pingTime}
+}
+
+// overHTTP makes a transport for a server. connect is the timeout for connecting; 0: connectTime.
 func overHTTP(config *tls.Config, connect time.Duration) *http.Transport {
+	connect = cmp.Or(connect, connectTime)
 	return &http.Transport{
-		TLSClientConfig: config, DialContext: (&net.Dialer{Timeout: connect}).DialContext, ForceAttemptHTTP2: true,
+		TLSClientConfig: config, DialContext: (&net.Dialer{Timeout: connect}).DialContext, TLSHandshakeTimeout: connect, ForceAttemptHTTP2: true, HTTP2: pinging(),
 		MaxConnsPerHost: connectionsMax, MaxIdleConnsPerHost: connectionsMax, IdleConnTimeout: time.Minute,
 	}
 }
