@@ -125,7 +125,7 @@ func (s *Store) begin() {
 }
 
 func (s *Store) readAll(lists []map[string]*x509.Certificate) {
-	told, trusted := map[string]bool{}, map[[sha256.Size]byte]bool{}
+	told := map[string]bool{}
 	for i, source := range s.Sources {
 		failed := func(err error) { s.tell(fmt.Errorf("trust store, %s: %w", source, err), told) }
 		list, err := source.List(context.Background(), lists[i], failed)
@@ -133,16 +133,27 @@ func (s *Store) readAll(lists []map[string]*x509.Certificate) {
 			failed(err)
 		} else {
 			lists[i] = list
+			s.apply(lists) // now: the next source may hang
 		}
-		for _, certificate := range lists[i] {
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.told, s.read = told, time.Now()
+	close(s.reading)
+	s.reading = nil
+}
+
+// apply makes the lists the trusted ones.
+func (s *Store) apply(lists []map[string]*x509.Certificate) {
+	trusted := map[[sha256.Size]byte]bool{}
+	for _, list := range lists {
+		for _, certificate := range list {
 			trusted[sha256.Sum256(certificate.Raw)] = true
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lists, s.trusted, s.told, s.read = lists, trusted, told, time.Now()
-	close(s.reading)
-	s.reading = nil
+	s.lists, s.trusted = slices.Clone(lists), trusted
 }
 
 // tell reports an error unless the previous reload reported it too.

@@ -249,3 +249,18 @@ func TestAServerMayNumberItsCertificates(t *testing.T) {
 		t.Error("it is not trusted")
 	}
 }
+
+func TestADirectoryCountsWhileTheServerHangs(t *testing.T) {
+	dir := t.TempDir()
+	one, text := certificate(t, 1)
+	if err := os.WriteFile(filepath.Join(dir, "one"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		server := make(silent)
+		defer close(server)
+		if s := (&Store{Sources: []Source{Directory(dir), server}}); !s.Trusts(one) {
+			t.Error("it is not trusted")
+		}
+	})
+}
