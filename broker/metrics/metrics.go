@@ -121,6 +121,7 @@ type Server struct {
 const (
 	readTime    = 10 * time.Second
 	writeTime   = 2 * time.Minute
+	stallTime   = 10 * time.Second // of one write
 	idleTime    = 2 * time.Minute
 	headerMax   = 16 << 10
 	requestsMax = 2
@@ -198,14 +199,28 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.send(w, r, func(p *page) { write(s, p, f) })
 }
 
+// impatient gives up on a client that has stopped reading: other scrapes wait for its turn.
+type impatient struct {
+	to  http.ResponseWriter
+	end time.Time // of the whole answer
+}
+
+// Write implements io.Writer.
+func (w impatient) Write(b []byte) (int, error) {
+	control := http.NewResponseController(w.to)
+	_ = control.SetWriteDeadline(time.Now().Add(min(stallTime, time.Until(w.end)))) // without deadlines it just writes
+	defer func() { _ = control.SetWriteDeadline(w.end) }()
+	return w.to.Write(b)
+}
+
 // send writes a page, compressed if the client accepts gzip.
 func (s *Server) send(w http.ResponseWriter, r *http.Request, write func(*page)) {
 	w.Header().Set("Content-Type", contentType)
-	out := io.Writer(w)
+	out := io.Writer(impatient{w, time.Now().Add(writeTime)})
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		w.Header().Set("Content-Encoding", "gzip")
-		z, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
-		defer func() { _ = z.Close() }()               // fails only if the client is gone
+		z, _ := gzip.NewWriterLevel(out, gzip.BestSpeed) // the level is valid
+		defer func() { _ = z.Close() }()                 // fails only if the client is gone
 		out = z
 	}
 	p := &page{ctx: r.Context(), out: out}
