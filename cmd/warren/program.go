@@ -69,14 +69,14 @@ func serve(args []string, from settings.Sources) (err error) {
 	if p.values, err = loadAndClaim(from); err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
-	p.stop = stop
 	signal.Notify(p.hangups, syscall.SIGHUP)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the log's reader may exit; ignoring the signal would be inherited by child processes
 	if p.journal, err = journal.Open(p.values); err != nil {
 		return err
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT) // only now: opening a pipe may wait for ever
+	defer stop()
+	p.stop = stop
 	p.logger = p.journal.Area("default")
 	if err := p.finishAside(); err != nil {
 		return errors.Join(err, p.journal.Close())

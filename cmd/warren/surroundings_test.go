@@ -120,3 +120,14 @@ func TestADataDirectoryThatIsTakenAway(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, said)
 	}
 }
+
+func TestAStartThatWaitsForTheReaderOfItsLogCanBeStopped(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	pipe := filepath.Join(dir, "pipe")
+	must(t, syscall.Mkfifo(pipe, 0o600))
+	p := launch(t, dir, "--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", "", "--data-dir", "data", "--log-audit", pipe)
+	eventually(t, "it says what it waits for", func() bool { return strings.Contains(p.stderr.String(), "needs a reader") })
+	must(t, p.cmd.Process.Signal(syscall.SIGTERM))
+	p.ends()
+}

@@ -119,6 +119,10 @@ func pathOf(v *settings.Values, name string) string {
 
 func (j *Journal) open(v *settings.Values, name string) (*logFile, error) {
 	file := &logFile{name: pathOf(v, name)}
+	late := time.AfterFunc(time.Second, func() {
+		fmt.Fprintf(os.Stderr, "warren: the start waits for the log file %s to open; a named pipe needs a reader\n", file.name)
+	})
+	defer late.Stop()
 	if err := file.reopen(); err != nil {
 		return nil, err
 	}
