@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -161,5 +162,18 @@ func TestPartsOfEtcdTLS(t *testing.T) {
 	eventually(t, "the doctor blames certificates", func() bool {
 		_, said := p.ask("/warren/doctor")
 		return strings.Contains(said, "do not know each other's certificates")
+	})
+}
+
+func TestTheDoctorNamesAMemberOfEtcdThatHangs(t *testing.T) {
+	g := guardedEtcd(t)
+	hanging, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer hanging.Close()
+	at := "https://" + hanging.Addr().String()
+	p := run(t, t.TempDir(), append(g.flags, "--data-dir", "data", "--etcd-password", "secret", "--etcd-endpoints", g.url+","+at)...)
+	eventually(t, "the doctor names it, and no other", func() bool {
+		_, said := p.ask("/warren/doctor")
+		return strings.Contains(said, at+" does not answer") && !strings.Contains(said, g.url)
 	})
 }

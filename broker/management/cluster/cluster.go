@@ -30,8 +30,8 @@ type Cluster struct {
 	Refused func() []uint64
 	// Reach returns an error if the cluster's metadata store is unreachable.
 	Reach func(context.Context) error
-	// Crowded returns a warning if the metadata store is full or nearly full, otherwise "".
-	Crowded func(context.Context) string
+	// SurveyEtcd returns a warning if the metadata store is full or nearly full, and the members of an external etcd that do not answer.
+	SurveyEtcd func(context.Context) (crowding string, silent []string)
 	// Bypassed maps each node that this node reaches only through a relay to the relaying node.
 	Bypassed func() map[uint64]uint64
 	// Standby returns the member of etcd that is used in place of this node's own; "" if none is.

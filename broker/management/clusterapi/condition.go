@@ -22,6 +22,7 @@ type condition struct {
 	Crowded  string           `json:"crowded,omitempty"`
 	Bypassed []string         `json:"bypassed,omitempty"`  // nodes that it reaches only through a relay, with the relay
 	Standby  string           `json:"standby,omitempty"`   // the member of etcd that it uses in place of its own
+	Silent   []string         `json:"silent,omitempty"`    // members of an external etcd that do not answer it
 	Expiry   map[string]int64 `json:"expiry"`              // when certificates expire, in milliseconds, by purpose
 	CAEndMs  int64            `json:"ca_end_ms,omitempty"` // when the CA of its inter-node certificate expires
 	Damage   []string         `json:"damage"`
@@ -60,7 +61,7 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 		if err := s.Nodes.Reach(ctx); err != nil {
 			c.Metadata = cluster.OneLine(err)
 		} else {
-			c.Crowded = s.Nodes.Crowded(ctx)
+			c.Crowded, c.Silent = s.Nodes.SurveyEtcd(ctx)
 		}
 	}
 	for _, v := range s.Keys.States() {

@@ -199,6 +199,10 @@ func detours(n cluster.Node, c *condition) []complaint {
 	list := api.Each(c.Bypassed, func(way string) complaint {
 		return complaint{isWarning, n.Name, "node " + n.Name + " reaches " + way, "look at the network and the firewalls between the two, before you stop any node"}
 	})
+	for _, endpoint := range c.Silent {
+		list = append(list, complaint{isWarning, n.Name, "the member of etcd at " + endpoint + " does not answer node " + n.Name,
+			"restart that member or look at the network to it, before you stop another. If it is gone, take it out of etcd_endpoints"})
+	}
 	if c.Standby != "" {
 		list = append(list, complaint{isWarning, n.Name, "the member of etcd on node " + n.Name + " does not answer: the node uses " + c.Standby,
 			"look at its disk, and at the network to the other members, before you stop any node"})

@@ -10,7 +10,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/management/cluster"
@@ -25,7 +28,7 @@ import (
 // clusterAPI returns the cluster's interface for the broker's HTTP API.
 func (n *Node) clusterAPI() cluster.Cluster {
 	return cluster.Cluster{
-		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, Crowded: n.crowded, Unreadable: n.registry.Unreadable, Expiry: n.expiry, EtcdExpiry: n.etcdExpiry,
+		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, SurveyEtcd: n.surveyEtcd, Unreadable: n.registry.Unreadable, Expiry: n.expiry, EtcdExpiry: n.etcdExpiry,
 		Forget: n.forget, ForgetRest: n.forgetRest, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Renew: n.renew,
 		Thawed: n.current.rights.Thawed, Bypassed: n.network.Bypassed, Standby: n.standby,
 		Rebalance: func() int { return n.rebalance(func(uint64) bool { return true }) },
@@ -69,12 +72,32 @@ const (
 	crowdedAt  = 0.8     // the fraction of the quota from which to warn
 )
 
+// surveyEtcd implements cluster.Cluster.SurveyEtcd. It asks all endpoints at once: one that is down uses up the time.
+func (n *Node) surveyEtcd(ctx context.Context) (crowding string, silent []string) {
+	endpoints := n.client.Endpoints()
+	answers, late := make([]*clientv3.StatusResponse, len(endpoints)), make([]bool, len(endpoints))
+	var asking sync.WaitGroup
+	for i, endpoint := range endpoints {
+		asking.Go(func() {
+			answers[i], _ = n.client.Status(ctx, endpoint) // a refusal is a sign of life
+			late[i] = answers[i] == nil && ctx.Err() != nil
+		})
+	}
+	external := n.Embed == nil && len(n.EmbeddedURLs(ctx)) == 0 && ctx.Err() == nil // embedded members are reported with their nodes
+	asking.Wait()
+	for i, endpoint := range endpoints {
+		if external && late[i] && slices.Contains(late, false) {
+			silent = append(silent, endpoint)
+		}
+	}
+	return crowded(answers), silent
+}
+
 // crowded returns a warning if a member of etcd is full or nearly full; otherwise "".
-func (n *Node) crowded(ctx context.Context) string {
-	for _, endpoint := range n.client.Endpoints() {
-		status, err := n.client.Status(ctx, endpoint)
-		if err != nil {
-			continue // another may answer
+func crowded(answers []*clientv3.StatusResponse) string {
+	for _, status := range answers {
+		if status == nil {
+			continue
 		}
 		if slices.ContainsFunc(status.Errors, func(alarm string) bool { return strings.Contains(alarm, "NOSPACE") }) {
 			return "its database is full, and takes no changes"
