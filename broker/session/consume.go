@@ -3,6 +3,7 @@ package session
 import (
 	"sync"
 
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
@@ -116,7 +117,7 @@ func (w *consumeRequest) check(q *topology.Queue) *protocol.Error {
 		case n < 0:
 			return protocol.PreconditionFailed("invalid arg 'x-consumer-timeout' for %s: {value_negative,%d}", where, n)
 		}
-		w.timeoutMs = n
+		w.timeoutMs = min(n, queue.TTLMax) // before format.V3 the queue does not cap it
 	}
 	return w.checkStream(q, where)
 }

@@ -37,10 +37,10 @@ func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 	c.SegmentBytes = max(s.lowest("stream-max-segment-size-bytes"), 0)
 	c.FilterSize = max(s.lowest("stream-filter-size-bytes"), 0)
 	c.MessageTTLMs = s.lowest("message-ttl")
-	c.ExpiresMs = s.lowest("expires")
+	c.ExpiresMs = s.shortest("expires")
 	c.MaxLength = s.lowest("max-length")
 	c.MaxLengthBytes = s.lowest("max-length-bytes")
-	c.ConsumerTimeoutMs = s.lowest("consumer-timeout")
+	c.ConsumerTimeoutMs = s.shortest("consumer-timeout")
 	if s.quorum && c.ConsumerTimeoutMs == queue.None {
 		c.ConsumerTimeoutMs = consumerTimeoutMs
 	}
@@ -90,6 +90,9 @@ func (s *settings) lowest(name string) int64 {
 	}
 	return queue.None
 }
+
+// shortest is like lowest, for milliseconds. They are capped, because before format.V3 a queue adds them to its clock unchecked.
+func (s *settings) shortest(name string) int64 { return min(s.lowest(name), queue.TTLMax) }
 
 // age returns the lowest max-age of argument and policies, in milliseconds.
 func (s *settings) age() int64 {
@@ -156,7 +159,7 @@ func (s *settings) overflow() queue.Overflow {
 
 // retry reads the delayed retry of a quorum queue. The delay grows only if there is a maximum.
 func (s *settings) retry(c *queue.Config) {
-	least := s.retryMin()
+	least := min(s.retryMin(), queue.TTLMax)
 	if !s.quorum || least <= 0 {
 		return
 	}
@@ -170,7 +173,7 @@ func (s *settings) retry(c *queue.Config) {
 	default:
 		return
 	}
-	if c.RetryMinMs, c.RetryMaxMs = least, s.lowest("delayed-retry-max"); c.RetryMaxMs <= 0 {
+	if c.RetryMinMs, c.RetryMaxMs = least, s.shortest("delayed-retry-max"); c.RetryMaxMs <= 0 {
 		c.RetryMaxMs = least
 	}
 }

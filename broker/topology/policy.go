@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"slices"
+	"strconv"
 
 	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/queue"
@@ -79,8 +81,8 @@ func (p *Policy) text(name string) (string, bool) {
 
 func (p *Policy) number(name string) (int64, bool) {
 	n, _ := p.Value(name).(json.Number)
-	i, err := n.Int64()
-	return i, err == nil
+	i, err := n.Int64() // clamped if out of range
+	return i, err == nil || errors.Is(err, strconv.ErrRange)
 }
 
 // fits reports whether a policy would apply to the queue if no other took precedence.

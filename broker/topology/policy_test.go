@@ -268,6 +268,12 @@ func TestSettingsAreMerged(t *testing.T) {
 		{"the lowest delivery limit", []any{"x-delivery-limit", int32(5)}, `{"delivery-limit":3}`, `{"delivery-limit":4}`, true, func(c *queue.Config) { c.DeliveryLimit = 3 }},
 		{"a limit rather than none", []any{"x-delivery-limit", int32(-1)}, `{"delivery-limit":30}`, "", true, func(c *queue.Config) { c.DeliveryLimit = 30 }},
 		{"no limit", []any{"x-delivery-limit", int32(-7)}, `{"delivery-limit":-2}`, "", true, func(c *queue.Config) { c.DeliveryLimit = queue.None }},
+		{"a delivery limit beyond 64 bits", nil, `{"delivery-limit":9223372036854776000}`, "", true, func(c *queue.Config) { c.DeliveryLimit = 1<<63 - 1 }},
+		{"times that format 2 cannot add to the clock", []any{"x-consumer-timeout", int64(1<<63 - 1)},
+			`{"expires":9223372036854775807,"delayed-retry-type":"all","delayed-retry-min":9223372036854776000}`, "", true, func(c *queue.Config) {
+				c.ExpiresMs, c.ConsumerTimeoutMs = queue.TTLMax, queue.TTLMax
+				c.Retry, c.RetryMinMs, c.RetryMaxMs = queue.RetryAll, queue.TTLMax, queue.TTLMax
+			}},
 		{"at least once", []any{"x-dead-letter-strategy", "at-least-once", "x-dead-letter-exchange", "d", "x-overflow", "reject-publish"}, "", "", true, func(c *queue.Config) {
 			c.AtLeastOnce, c.DeadLetter, c.DeadLetterExchange, c.Overflow = true, true, "d", queue.RejectPublish
 		}},
