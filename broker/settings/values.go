@@ -126,6 +126,14 @@ func (v *Values) Number(key string) int64 {
 // Int returns a Number as an int, clamped to the maximum on 32-bit machines.
 func (v *Values) Int(key string) int { return int(min(v.Number(key), math.MaxInt)) }
 
+// timeMax caps a time that is given as a Number, so that small multiples of it do not overflow.
+const timeMax = 50 * 365 * 24 * time.Hour
+
+// Time returns a Number of units as a duration, fifty years at most.
+func (v *Values) Time(key string, unit time.Duration) time.Duration {
+	return time.Duration(min(v.Number(key), int64(timeMax/unit))) * unit
+}
+
 // Ratio returns a Ratio, 0 where there is none.
 func (v *Values) Ratio(key string) float64 {
 	f, _ := ratio(v.Text(key))

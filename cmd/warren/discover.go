@@ -149,7 +149,7 @@ func (p *program) askPeers(ctx context.Context) error {
 		s.reason, s.logged = err.Error(), time.Now()
 		p.logger.Warn().Msg("the node waits for its peers: " + s.reason)
 	}
-	s.next.Reset(max(time.Duration(p.values.Number("cluster_formation.discovery_retry_interval"))*time.Millisecond, askPauseLeast))
+	s.next.Reset(max(p.values.Time("cluster_formation.discovery_retry_interval", time.Millisecond), askPauseLeast))
 	return nil
 }
 

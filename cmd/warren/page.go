@@ -25,7 +25,7 @@ func (s *server) addPage(config *broker.Config) {
 		config.Meta = key
 	}
 	config.ManagementRules.Page = page.New(page.Options{
-		Key: key.get, Agree: key.agree, Life: time.Duration(s.values.Number("management.login_session_timeout")) * time.Minute,
+		Key: key.get, Agree: key.agree, Life: s.values.Time("management.login_session_timeout", time.Minute),
 		Headers: config.ManagementRules.Headers, Issuers: issuersOf(config.ManagementRules.Login), Prefix: config.ManagementPrefix,
 	})
 }

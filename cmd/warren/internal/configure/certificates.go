@@ -98,7 +98,7 @@ func revocations(v *settings.Values, check string, failed func(error), prefixes 
 			if kinds[name].Text == "dir" {
 				c.Directories = append(c.Directories, paths[name].Text)
 			} else {
-				c.Fetch, c.Timeout = true, milliseconds(v.Number(prefix+".crl_sources."+name+".timeout"))
+				c.Fetch, c.Timeout = true, milliseconds(v, prefix+".crl_sources."+name+".timeout")
 			}
 		}
 		if len(names) > 0 {

@@ -49,7 +49,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 		LoopbackOnly: loopbackOnly(v), PasswordHash: hashes[v.Text("password_hash")], Permit: permitted(v),
 		LoginLimits: auth.Limits{Address: v.Int("login_failures_address"), User: v.Int("login_failures_user")},
 	}
-	if c.ConsumerTimeout = milliseconds(v.Number("consumer_timeout")); c.ConsumerTimeout == 0 {
+	if c.ConsumerTimeout = milliseconds(v, "consumer_timeout"); c.ConsumerTimeout == 0 {
 		c.ConsumerTimeout = -time.Millisecond // undefined, infinity
 	}
 	c.NoHeartbeat = c.Session.Heartbeat == 0
@@ -99,7 +99,7 @@ func connections(v *settings.Values) session.Settings {
 	return session.Settings{
 		FrameMax: uint32(v.Bytes("frame_max")), InitialFrameMax: uint32(v.Bytes("initial_frame_max")), ChannelMax: channelMax(v),
 		MaxMessageSize: v.Size("max_message_size"), Heartbeat: uint16(v.Number("heartbeat")), ConnectionRates: connectionRates(v),
-		HandshakeTimeout: milliseconds(v.Number("handshake_timeout")), ConsumerMax: v.Int("consumer_max_per_channel"),
+		HandshakeTimeout: milliseconds(v, "handshake_timeout"), ConsumerMax: v.Int("consumer_max_per_channel"),
 		AddressConnectionMax: v.Int("max_connections_per_address"),
 		Stamps:               session.Stamps{Time: stamping(v, "set_header_timestamp"), Node: stamping(v, "set_header_routing_node"), NodeName: v.Text("node_name")},
 	}
@@ -151,7 +151,7 @@ func anonymous(v *settings.Values) string {
 // hashes are the password algorithms, by their names in a configuration file.
 var hashes = map[string]string{"argon2id": auth.Argon2, "sha256": auth.SHA256, "sha512": auth.SHA512}
 
-func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+func milliseconds(v *settings.Values, key string) time.Duration { return v.Time(key, time.Millisecond) }
 
 func channelMax(v *settings.Values) uint16 {
 	key := "channel_max"
@@ -251,7 +251,7 @@ func Alarms(v *settings.Values) (memory, disk uint64, err error) {
 // listeners returns the listeners for AMQP. The command line and the environment override those of the file.
 func listeners(v *settings.Values, trusted *truststore.Store, failed func(error)) (list []listen.Spec, err error) {
 	proxy, proxies := v.Boolean("proxy_protocol"), v.Networks("proxy_protocol_trusted")
-	timeout := milliseconds(v.Number("ssl_handshake_timeout"))
+	timeout := milliseconds(v, "ssl_handshake_timeout")
 	add := func(certificates *listen.Certificates, addresses []string, purpose, ours, theirs string) {
 		for _, address := range addresses {
 			list = append(list, listen.Spec{
@@ -300,7 +300,7 @@ var (
 
 // webListeners are the addresses for the HTTP API, or for Prometheus.
 func webListeners(v *settings.Values, keys *webKeys, failed func(error)) (list []listen.Spec, err error) {
-	timeout := milliseconds(v.Number("ssl_handshake_timeout"))
+	timeout := milliseconds(v, "ssl_handshake_timeout")
 	for _, address := range webAddresses(v, keys.ours, keys.kind+".tcp", keys.port) {
 		list = append(list, listen.Spec{Address: address, Purpose: keys.purpose, Setting: webSetting(v, keys.ours, keys.kind+".tcp"), PrepareTimeout: timeout})
 	}

@@ -44,7 +44,7 @@ func Logins(v *settings.Values, failed func(error)) (c broker.Logins, err error)
 	if c.WebChain, err = l.chain("http_dispatch.auth_backends"); err != nil {
 		return c, err
 	}
-	c.Remember = cmp.Or(milliseconds(v.Number("auth_cache.cache_ttl")), uncachedRemember)
+	c.Remember = cmp.Or(milliseconds(v, "auth_cache.cache_ttl"), uncachedRemember)
 	c.WithoutBasic = v.Boolean("management.disable_basic_auth")
 	switch v.Text("ssl_cert_login_from") {
 	case "common_name":
@@ -130,7 +130,7 @@ func (l *logins) backend(name, half string) (b auth.Backend, err error) {
 		}
 		name = "cache of " + of
 		if l.made[name] == nil {
-			l.made[name] = cached.New(b, milliseconds(v.Number("auth_cache.cache_ttl")), v.Boolean("auth_cache.cache_refusals"))
+			l.made[name] = cached.New(b, milliseconds(v, "auth_cache.cache_ttl"), v.Boolean("auth_cache.cache_refusals"))
 		}
 		return l.made[name], nil
 	}
@@ -179,10 +179,10 @@ func (l *logins) httpService() (auth.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	connect := milliseconds(cmp.Or(v.Number("auth_http.connection_timeout"), v.Number("auth_http.request_timeout")))
+	connect := cmp.Or(milliseconds(v, "auth_http.connection_timeout"), milliseconds(v, "auth_http.request_timeout"))
 	return httpservice.New(httpservice.Config{
 		User: v.Text("auth_http.user_path"), VHost: v.Text("auth_http.vhost_path"), Resource: v.Text("auth_http.resource_path"), Topic: v.Text("auth_http.topic_path"),
-		Post: v.Text("auth_http.http_method") == "post", Timeout: milliseconds(v.Number("auth_http.request_timeout")),
+		Post: v.Text("auth_http.http_method") == "post", Timeout: milliseconds(v, "auth_http.request_timeout"),
 		Disclose: v.Boolean("auth_http.authorization_failure_disclosure"), Transport: overHTTP(config, connect),
 	}), nil
 }
@@ -215,7 +215,7 @@ func (l *logins) directory() (auth.Backend, error) {
 	v := l.values
 	c := directory.Config{
 		Port: v.Int("auth_ldap.port"), Connections: v.Int("auth_ldap.connection_pool_size"),
-		Timeout: milliseconds(v.Number("auth_ldap.timeout")), IdleTimeout: milliseconds(v.Number("auth_ldap.idle_timeout")),
+		Timeout: milliseconds(v, "auth_ldap.timeout"), IdleTimeout: milliseconds(v, "auth_ldap.idle_timeout"),
 		Secure: v.Boolean("auth_ldap.use_ssl"), StartTLS: v.Boolean("auth_ldap.use_starttls"),
 		UserDN: v.Text("auth_ldap.user_dn_pattern"), UserBind: orNone(v.Text("auth_ldap.user_bind_pattern")),
 		LookupAttribute: orNone(v.Text("auth_ldap.dn_lookup_attribute")), LookupBase: orNone(v.Text("auth_ldap.dn_lookup_base")),

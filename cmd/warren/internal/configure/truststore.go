@@ -22,7 +22,7 @@ func OpenTrustStore(v *settings.Values, failed func(error)) (*truststore.Store, 
 	wants := func(kind, value string) bool {
 		return slices.Contains(providers, kind) || len(providers) == 0 && value != ""
 	}
-	s := &truststore.Store{Every: time.Duration(v.Number(prefix+".refresh_interval")) * time.Second, Failed: failed}
+	s := &truststore.Store{Every: v.Time(prefix+".refresh_interval", time.Second), Failed: failed}
 	if wants("file", directory) {
 		if directory == "" {
 			return nil, errors.New("trust_store.providers names file, which wants trust_store.directory")
@@ -37,7 +37,7 @@ func OpenTrustStore(v *settings.Values, failed func(error)) (*truststore.Store, 
 		if err != nil {
 			return nil, err
 		}
-		limit := milliseconds(v.Number(prefix + ".https_request_timeout"))
+		limit := milliseconds(v, prefix+".https_request_timeout")
 		s.Sources = append(s.Sources, &truststore.Server{URL: server, Timeout: limit, Client: &http.Client{Transport: overHTTP(config, limit)}})
 	}
 	return s, nil
