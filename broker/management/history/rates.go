@@ -2,6 +2,7 @@ package history
 
 import (
 	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -31,11 +32,12 @@ const spanMax = 24 * time.Hour
 
 // readSpan reads NAME_age and NAME_incr, in seconds; both are needed.
 func readSpan(query url.Values, name string) span {
-	age, err := strconv.Atoi(query.Get(name + "_age"))
-	step, err2 := strconv.Atoi(query.Get(name + "_incr"))
+	age, err := strconv.ParseInt(query.Get(name+"_age"), 10, 64)
+	step, err2 := strconv.ParseInt(query.Get(name+"_incr"), 10, 64)
 	if err != nil || err2 != nil || age < 0 || step <= 0 {
 		return span{}
 	}
+	age, step = min(age, math.MaxInt32), min(step, math.MaxInt32) // against overflow
 	return span{min(time.Duration(age)*time.Second, spanMax), time.Duration(step) * time.Second}
 }
 
