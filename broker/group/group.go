@@ -170,13 +170,15 @@ func (g *Group) Do(f func(s *queue.Set)) error { return g.log.Do(func() { f(g.se
 // Ask runs f on the goroutine that owns the machine, as soon as the machine's state is reliable: not while entries of an earlier life are
 // still being applied.
 func (g *Group) Ask(f func(s *queue.Set)) error {
-	return g.log.Do(func() {
-		if !g.current {
-			g.asking = append(g.asking, f)
-			return
-		}
-		f(g.set)
-	})
+	return g.log.Do(func() { g.whenCurrent(f) })
+}
+
+func (g *Group) whenCurrent(f func(s *queue.Set)) {
+	if !g.current {
+		g.asking = append(g.asking, f)
+		return
+	}
+	f(g.set)
 }
 
 // Read returns live bytes of the log. Only on the goroutine that owns the machine.

@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/warrenmq/warren/broker/logs"
@@ -14,12 +15,29 @@ import (
 // ErrNoAnswer is returned by Asked.
 var ErrNoAnswer = errors.New("a group does not answer")
 
+// ErrResigned is an ErrNoAnswer from a member that has stopped leading. The next leader may be asked.
+var ErrResigned = fmt.Errorf("%w: its leader has changed", ErrNoAnswer)
+
 // askTime is how long a group has to answer, so that one without a leader does not block a request for ever.
 const askTime = 5 * time.Second
 
-// Asked runs f on the machine of a group as Group.Ask does, and waits for its result.
+// Asked runs f on the machine of a group as Group.Ask does, and waits for its result. It does not wait for a former leader to lead again.
 func Asked[T any](ctx context.Context, g *Group, f func(*queue.Set) T) (value T, err error) {
-	return asked(ctx, g.Ask, f)
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	ask := func(read func(*queue.Set)) error {
+		return g.log.Do(func() {
+			if !g.leading && g.terms > 0 {
+				giveUp(ErrResigned)
+				return
+			}
+			g.whenCurrent(read)
+		})
+	}
+	if value, err = asked(ctx, ask, f); errors.Is(context.Cause(ctx), ErrResigned) {
+		return value, ErrResigned
+	}
+	return value, err
 }
 
 // AskedCopy is Asked for a copy that need not be the leader, and so may lack messages that the leader has confirmed.

@@ -37,7 +37,7 @@ func AcrossHandover(ctx context.Context, try func() (again bool)) {
 func AtLeader[A, R any](ctx context.Context, ask *Question[A, R], id uint64, args A) (said R, err error) {
 	AcrossHandover(ctx, func() bool {
 		said, err = AtLeaderOnce(ctx, ask, id, args)
-		return errors.Is(err, api.ErrSilent)
+		return errors.Is(err, api.ErrSilent) || errors.Is(err, group.ErrResigned)
 	})
 	return said, err
 }

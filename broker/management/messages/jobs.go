@@ -275,6 +275,8 @@ func (s *API) jobHere(ctx context.Context, order jobOrder) (view jobView, err er
 	})
 	var b queue.Batch
 	switch {
+	case errors.Is(err, group.ErrResigned):
+		return order.notLed()
 	case err != nil || view.Wrong != "":
 		return view, err
 	case order.Number == 0:
