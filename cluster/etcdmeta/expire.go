@@ -2,6 +2,7 @@ package etcdmeta
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -67,6 +68,21 @@ func (e *expiry) check(id int64, now func() time.Time) (holds bool) {
 		e.Logger.Info().Int64("lease", id).Msg("a node has not renewed its lease, which is ended now")
 	}
 	return false
+}
+
+// AwaitExpiry waits until every overdue lease that holds pairs is revoked or renewed. That takes a TTL from Open if no other node runs.
+func (s *Store) AwaitExpiry(ctx context.Context) error {
+	for slices.ContainsFunc(s.mirror.leases(), func(id int64) bool {
+		left, err := s.Client.TimeToLive(ctx, clientv3.LeaseID(id))
+		return err != nil || left.TTL < 0 || overdue(left)
+	}) {
+		select {
+		case <-time.After(expireEvery):
+		case <-ctx.Done():
+			return fmt.Errorf("waiting for the leases of silent nodes to end: %w", ctx.Err())
+		}
+	}
+	return nil
 }
 
 func overdue(left *clientv3.LeaseTimeToLiveResponse) bool {

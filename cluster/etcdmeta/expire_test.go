@@ -46,6 +46,21 @@ func TestNodesExpireTheLeasesOfAllThatAreSilent(t *testing.T) {
 	}
 }
 
+func TestTheFirstNodeBackCanAwaitTheExpiryOfTheDead(t *testing.T) {
+	s := newServer(t)
+	s.withGrace("dead", leastTTL).die()
+	first := s.open(Options{TTL: leastTTL})
+	late := &Store{Options: Options{Client: &clientv3.Client{Lease: aged{Lease: first.Client.Lease, seconds: 60}}}}
+	late.mirror.init()
+	pairs, revision := first.mirror.load(late.mirror.advance)
+	late.mirror.advance(meta.Event{Revision: revision, Changes: pairs})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := late.AwaitExpiry(ctx); err != nil || len(first.all()) > 0 {
+		t.Errorf("there are %q: %v", first.all(), err)
+	}
+}
+
 // aged is a member of etcd that has seen no renewal for some seconds, and may be some terms behind.
 type aged struct {
 	clientv3.Lease

@@ -184,7 +184,11 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 	if err != nil {
 		return err
 	}
-	if err := n.checkCopy(uuid); err != nil {
+	err = n.checkCopy(uuid)
+	if errors.Is(err, membership.ErrTwice) && n.nodesPart.AwaitExpiry(ctx) == nil { // there may be no other node to end its former lease
+		err = n.checkCopy(uuid)
+	}
+	if err != nil {
 		return err
 	}
 	if err := n.Directory.KeepLife(); err != nil {
