@@ -8,13 +8,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 )
 
 // lease is the etcd lease of the node's ephemeral pairs. Without one, nothing ephemeral can be written.
 type lease struct {
 	grace atomic.Bool // the nodes expire it, not etcd
+	idle  atomic.Pointer[renewals]
 
 	mu   sync.Mutex
 	now  clientv3.LeaseID
@@ -168,13 +171,44 @@ func (s *Store) Renew(ctx context.Context) error {
 	return unavailable(err)
 }
 
-func (s *Store) renew(ctx context.Context) (revision int64, err error) {
-	answer, err := s.Client.KeepAliveOnce(ctx, s.lease.id())
+// renewals is a stream for renewing the lease. It is used until it fails: with a password, each new stream costs etcd a login.
+type renewals struct {
+	etcdserverpb.Lease_LeaseKeepAliveClient
+	end context.CancelFunc
+}
+
+func (s *Store) openRenewals(ctx context.Context) (*renewals, error) {
+	life, end := context.WithCancel(s.ctx)
+	defer context.AfterFunc(ctx, end)()
+	stream, err := clientv3.RetryLeaseClient(s.Client).LeaseKeepAlive(life, grpc.WaitForReady(true))
 	if err != nil {
-		return 0, err
+		end()
+		return nil, err
+	}
+	return &renewals{stream, end}, nil
+}
+
+func (s *Store) renew(ctx context.Context) (revision int64, err error) {
+	r := s.lease.idle.Swap(nil)
+	if r == nil {
+		if r, err = s.openRenewals(ctx); err != nil {
+			return 0, clientv3.ContextError(ctx, err)
+		}
+	}
+	stop := context.AfterFunc(ctx, r.end)
+	_ = r.Send(&etcdserverpb.LeaseKeepAliveRequest{ID: int64(s.lease.id())}) // Recv has the error
+	answer, err := r.Recv()
+	if !stop() || err != nil || !s.lease.idle.CompareAndSwap(nil, r) {
+		r.end()
+	}
+	if err != nil {
+		return 0, clientv3.ContextError(ctx, err)
+	}
+	if answer.TTL <= 0 {
+		return 0, rpctypes.ErrLeaseNotFound
 	}
 	s.lease.note(time.Now(), s.TTL)
-	return answer.Revision, nil
+	return answer.Header.Revision, nil
 }
 
 // EndLease revokes the lease of an ephemeral pair if it has not been renewed for longer than silent, in whole seconds, and reports whether it did.
