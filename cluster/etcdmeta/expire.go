@@ -61,7 +61,7 @@ func (e *expiry) check(id int64, now func() time.Time) (holds bool) {
 	case !overdue(left):
 		e.holds[id] = now().Add(time.Duration(left.TTL%graceSeconds) * time.Second)
 		return left.TTL >= 0
-	case !e.lease.steady(now(), e.TTL) || !e.stillOverdue(ctx, left.ID):
+	case !e.lease.steady(now(), e.TTL) || !e.surelyOverdue(ctx, left.ID):
 		return true
 	}
 	if _, err = e.Client.Revoke(ctx, left.ID); err == nil {
@@ -89,12 +89,17 @@ func overdue(left *clientv3.LeaseTimeToLiveResponse) bool {
 	return left.GrantedTTL > graceSeconds && left.TTL < graceSeconds
 }
 
-// stillOverdue asks again, and believes only a member in the newest term: a deposed leader answers without knowing of later renewals.
-func (e *expiry) stillOverdue(ctx context.Context, id clientv3.LeaseID) bool {
-	newest, err := e.Client.Get(ctx, e.Prefix, clientv3.WithKeysOnly())
+// Overdue reports whether the lease of an ephemeral pair is known to have only its grace left.
+func (s *Store) Overdue(ctx context.Context, key string) bool {
+	return s.surelyOverdue(ctx, s.leaseOf(key))
+}
+
+// surelyOverdue believes only a member in the newest term: a deposed leader answers without knowing of later renewals.
+func (s *Store) surelyOverdue(ctx context.Context, id clientv3.LeaseID) bool {
+	newest, err := s.Client.Get(ctx, s.Prefix, clientv3.WithKeysOnly())
 	if err != nil {
 		return false
 	}
-	left, err := e.Client.TimeToLive(ctx, id)
+	left, err := s.Client.TimeToLive(ctx, id)
 	return err == nil && left.RaftTerm >= newest.Header.RaftTerm && overdue(left)
 }

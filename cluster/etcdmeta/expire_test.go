@@ -52,8 +52,8 @@ func TestTheFirstNodeBackCanAwaitTheExpiryOfTheDead(t *testing.T) {
 	first := s.open(Options{TTL: leastTTL})
 	late := &Store{Options: Options{Client: &clientv3.Client{Lease: aged{Lease: first.Client.Lease, seconds: 60}}}}
 	late.mirror.init()
-	pairs, revision := first.mirror.load(late.mirror.advance)
-	late.mirror.advance(meta.Event{Revision: revision, Changes: pairs})
+	pairs, revision := first.mirror.load(late.mirror.apply)
+	late.mirror.apply(meta.Event{Revision: revision, Changes: pairs})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := late.AwaitExpiry(ctx); err != nil || len(first.all()) > 0 {

@@ -213,13 +213,17 @@ func (s *Store) renew(ctx context.Context) (revision int64, err error) {
 
 // EndLease revokes the lease of an ephemeral pair if it has not been renewed for longer than silent, in whole seconds, and reports whether it did.
 func (s *Store) EndLease(ctx context.Context, key string, silent time.Duration) bool {
-	s.mirror.mu.Lock()
-	id := clientv3.LeaseID(s.mirror.pairs[key].Life)
-	s.mirror.mu.Unlock()
+	id := s.leaseOf(key)
 	left, err := s.Client.TimeToLive(ctx, id) // rounded down; -1 if there is no such lease
 	if err != nil || left.TTL < 0 || time.Duration(left.GrantedTTL-left.TTL-1)*time.Second < silent {
 		return false
 	}
 	_, err = s.Client.Revoke(ctx, id)
 	return err == nil
+}
+
+func (s *Store) leaseOf(key string) clientv3.LeaseID {
+	s.mirror.mu.Lock()
+	defer s.mirror.mu.Unlock()
+	return clientv3.LeaseID(s.mirror.pairs[key].Life)
 }

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"strings"
 	"syscall"
 	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // TestAFrozenEtcdEndsNoQueueOfALiveNode, however long it has missed the renewals. Those of a silent node do end.
@@ -33,4 +36,26 @@ func TestAFrozenEtcdEndsNoQueueOfALiveNode(t *testing.T) {
 	if d, _, err := live.Get("live", true); err != nil || string(d.Body) != "kept" {
 		t.Errorf("the live node's queue gives %q, %v", d.Body, err)
 	}
+}
+
+// TestAStartEndsTheLeaseOfItsLastLife, which no other node was there to expire. It would be taken for a running copy at its old address.
+func TestAStartEndsTheLeaseOfItsLastLife(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	n, address := newNodeWithEtcd(t), freePorts(t, 1)[0]
+	n.launch("--cluster-listen", address)
+	n.ready()
+	n.fill("kept", nil)
+	n.kill()
+	etcd := n.client(n.at[1])
+	alive, err := etcd.Get(t.Context(), "/warren/cluster/alive/1")
+	must(t, err)
+	eventually(t, "the lease has run out", func() bool {
+		left, err := etcd.TimeToLive(t.Context(), clientv3.LeaseID(alive.Kvs[0].Lease))
+		return err == nil && left.GrantedTTL-left.TTL > 3
+	})
+	n.launch("--cluster-listen", address, "--cluster-address", strings.Replace(address, "127.0.0.1", "localhost", 1))
+	n.ready()
+	n.has("kept")
 }

@@ -140,6 +140,7 @@ func (n *Node) open(ctx context.Context) error {
 	if v := n.registry.View().Format; v > format.Newest {
 		return fmt.Errorf("the cluster has gone over to format %d, and this node knows formats up to %d: it takes %s", v, format.Newest, format.Needs(v))
 	}
+	n.endLeftovers(ctx, uuid)
 	if n.Vacate != nil {
 		n.Vacate()
 	}
@@ -184,11 +185,7 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 	if err != nil {
 		return err
 	}
-	err = n.checkCopy(uuid)
-	if errors.Is(err, membership.ErrTwice) && n.nodesPart.AwaitExpiry(ctx) == nil { // there may be no other node to end its former lease
-		err = n.checkCopy(uuid)
-	}
-	if err != nil {
+	if err := n.checkCopy(uuid); err != nil {
 		return err
 	}
 	if err := n.Directory.KeepLife(); err != nil {

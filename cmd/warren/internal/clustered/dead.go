@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -55,6 +56,24 @@ func (n *Node) endIfDead(ctx context.Context, other membership.Node) {
 	if errors.Is(err, syscall.ECONNREFUSED) && n.nodesPart.EndLease(ctx, membership.AliveKey(other.ID), deadAfter) {
 		n.Logger.Warn().Str("node", other.Name).Msg("a node has died: nobody listens at its address, and it does not renew its lease, which is ended now")
 	}
+}
+
+// endLeftovers revokes, at a start, the leases that ran out while no node was there to expire them. Another node that still listens keeps
+// its lease for now: etcd may have just returned. If a step fails, the lease is expired later.
+func (n *Node) endLeftovers(ctx context.Context, uuid string) {
+	ctx, cancel := context.WithTimeout(ctx, openLeast)
+	defer cancel()
+	var checks sync.WaitGroup
+	v := n.registry.View()
+	for id := range v.Alive {
+		checks.Go(func() {
+			key, of := membership.AliveKey(id), v.Nodes[id]
+			if n.nodesPart.Overdue(ctx, key) && (of.UUID == uuid || !listens(of.Address)) && n.nodesPart.EndLease(ctx, key, time.Second) {
+				_ = errors.Join(n.nodesPart.CatchUp(ctx), n.metadata.Store.CatchUp(ctx))
+			}
+		})
+	}
+	checks.Wait()
 }
 
 // nodesExpire reports whether all nodes expire each other's leases, as they do from format.V3 on. For a new cluster it anticipates adopt.
