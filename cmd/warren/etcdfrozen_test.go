@@ -34,7 +34,7 @@ func TestAFrozenEtcdEndsNoQueueOfALiveNode(t *testing.T) {
 		return err == nil
 	})
 	if d, _, err := live.Get("live", true); err != nil || string(d.Body) != "kept" {
-		t.Errorf("the live node's queue gives %q, %v", d.Body, err)
+		t.Errorf("the live node's queue gives %q, %v:\n%s", d.Body, err, l.nodes[0].stdout.String())
 	}
 }
 
