@@ -24,15 +24,21 @@ type lease struct {
 	have chan struct{} // closed while there is a lease
 
 	answered time.Time // when etcd last granted or renewed it
-	since    time.Time // when etcd first did so after a long pause
+	allBack  time.Time // when every live node has had time to do so too, after the last long pause
 }
+
+// reconnectTime is how long a node may need to reach an etcd that is back: an attempt by a dead route, a pause, and another attempt.
+const reconnectTime = 3 * pauseMost
 
 // note records that etcd has granted or renewed the lease.
 func (l *lease) note(now time.Time, ttl time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.paused(now, ttl) {
-		l.since = now
+		if !l.answered.IsZero() {
+			ttl = max(ttl, reconnectTime)
+		}
+		l.allBack = now.Add(ttl)
 	}
 	l.answered = now
 }
@@ -40,11 +46,11 @@ func (l *lease) note(now time.Time, ttl time.Duration) {
 // paused reports whether etcd has been silent for so long that other nodes may have missed their renewals too. The caller holds the lock.
 func (l *lease) paused(now time.Time, ttl time.Duration) bool { return now.Sub(l.answered) > ttl*2/3 }
 
-// steady reports whether etcd has been answering for a whole TTL, in which every live node could renew its lease.
+// steady reports whether etcd has been answering for so long that every live node could renew its lease.
 func (l *lease) steady(now time.Time, ttl time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.paused(now, ttl) && now.Sub(l.since) >= ttl
+	return !l.paused(now, ttl) && !now.Before(l.allBack)
 }
 
 func (l *lease) set(id clientv3.LeaseID) {

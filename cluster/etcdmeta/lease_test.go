@@ -21,3 +21,17 @@ func TestALeaseIsEndedOnlyIfItIsSilent(t *testing.T) {
 	}
 	b.eventually("-alive")
 }
+
+func TestAShortLeaseLeavesTimeToReconnect(t *testing.T) {
+	var l lease
+	now := time.Now()
+	for _, wait := range []time.Duration{leastTTL, reconnectTime} { // after the start, and after an outage
+		now = now.Add(time.Minute)
+		for passed := time.Duration(0); passed <= wait; passed += time.Second {
+			l.note(now.Add(passed), leastTTL)
+			if steady := l.steady(now.Add(passed), leastTTL); steady != (passed == wait) {
+				t.Errorf("after %v of %v: steady is %v", passed, wait, steady)
+			}
+		}
+	}
+}
