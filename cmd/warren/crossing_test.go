@@ -159,8 +159,15 @@ func refuses(t *testing.T, what string, err error, code int, text string) {
 	}
 }
 
-// rests waits until every node leads as many groups as it should.
+// rests waits until every node leads as many groups as it should, and no leader is still to move: the counts can be even halfway through.
 func (c *trio) rests() {
+	c.t.Helper()
+	c.leadsEvenly()
+	c.does(c.t, 0, "POST", "rebalance/queues", nil)
+	c.leadsEvenly()
+}
+
+func (c *trio) leadsEvenly() {
 	c.t.Helper()
 	within(c.t, clusterPatience, "leaderships have come to rest", func() bool {
 		leads := map[any]int{}
