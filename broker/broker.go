@@ -136,6 +136,7 @@ func (b *Broker) start(ctx context.Context) error {
 	editor.Listen(func(topology.Change) { b.groups.links.Advanced() })
 	editor.Listen(b.registry.Follow)
 	b.sessions.Go(b.watchStored)
+	b.sessions.Go(b.watchClock)
 	b.sessions.Go(func() { b.keys.Watch(b.running) })
 	b.sessions.Go(b.keepWrapped)
 	b.sessions.Go(b.reseal)
@@ -269,7 +270,7 @@ func (b *Broker) startGroups() error {
 	b.alarms.Changed = b.tellAlarm
 	b.env.Store(env)
 	b.groups.env = &forward.Env{
-		Catalog: b.editor.Catalog, Groups: &b.groups, Inboxes: inboxes, Clock: c.Clock, Logger: c.area("queue"),
+		Catalog: b.editor.Catalog, Groups: &b.groups, Inboxes: inboxes, Clock: c.systemTime, Logger: c.area("queue"),
 		Keys: b.keys, Reply: env.Replies.Reply,
 	}
 	if c.Cluster != nil && c.Cluster.Picture != nil {

@@ -165,8 +165,9 @@ type Config struct {
 	// Audit records security-relevant events. Default: nothing is recorded.
 	Audit *audit.Log
 	// Clock returns Unix time in milliseconds. Default: the system time at start-up, advanced by the monotonic clock, so that setting the
-	// system clock expires nothing.
-	Clock func() int64
+	// system clock expires nothing. A persistent Log should use the same clock: Validate sets it.
+	Clock       func() int64
+	systemClock func() int64 // nil unless Clock is the default
 	// FirstSession is the first session number of this run. It must be higher than all session numbers of earlier runs with the same Log.
 	// Default: derived from Clock, which is safe if Log is not persistent or the clock is never set back.
 	FirstSession uint64
@@ -286,9 +287,7 @@ func (c *Config) setDefaults() {
 	setIfZero(&c.Anonymous, "guest")
 	setIfZero(&c.AnonymousPassword, "guest")
 	setIfZero(&c.Logger, new(zerolog.Nop()))
-	if c.Clock == nil {
-		c.Clock = steadyClock()
-	}
+	c.defaultClocks()
 	if c.Fatal == nil {
 		c.Fatal = func(err error) { bug("%v", err) }
 	}
@@ -336,13 +335,6 @@ func (c *Config) hashDefaultPassword() (err error) {
 	}
 	r.PasswordHash, err = auth.Hash(r.Algorithm, c.DefaultPassword)
 	return err
-}
-
-// steadyClock returns a clock that starts at the system time and follows the monotonic clock.
-func steadyClock() func() int64 {
-	start := time.Now()
-	base := start.UnixMilli()
-	return func() int64 { return base + time.Since(start).Milliseconds() }
 }
 
 // old reports whether the upgrade to format.V3 is not yet finalised.

@@ -98,7 +98,7 @@ func (g *Group) reconcile() {
 	g.configured.Store(g.set.Configured())
 	var b queue.Batch
 	if max(g.set.Format(), g.hooks.Upgrade.Format()) >= format.V3 { // also if the Raise only follows
-		b.Add(&queue.Began{})
+		b.Add(g.firstCommand())
 	}
 	g.addRaise(&b)
 	if g.hooks.Upgrade.Format() >= format.V3 {

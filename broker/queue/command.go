@@ -50,6 +50,8 @@ const (
 	OpExtend
 	OpConfigured
 	OpTakeOver
+	OpLag
+	OpRestarted
 )
 
 // commandVersion is the encoding version in which commands are written. Older versions stay readable.

@@ -101,7 +101,7 @@ func (c *StartJob) apply(s *Set) {
 		return
 	}
 	jobs := s.jobs[q.id]
-	j := &Job{Number: 1, Task: c.Task, Begun: s.now, Last: s.index, Total: q.ready + q.unacked + q.waiting.Count}
+	j := &Job{Number: 1, Task: c.Task, Begun: s.logTime(), Last: s.index, Total: q.ready + q.unacked + q.waiting.Count}
 	if n := len(jobs); n > 0 {
 		j.Number = jobs[n-1].Number + 1
 	}
@@ -148,7 +148,7 @@ func (c *SetJob) apply(s *Set) {
 		return
 	}
 	if j.State = c.State; c.State == JobCancelled {
-		j.Ended = s.now
+		j.Ended = s.logTime()
 	}
 	s.advance(c.Queue, j) // it may have been paused after its last message
 }
@@ -215,7 +215,7 @@ func (s *Set) leaveOutbox(id ID, c *ledger.Chunk[outboxItem], taken uint64, arri
 // advance ends a job that has nothing left to do, and requests work for the job that can proceed.
 func (s *Set) advance(id ID, j *Job) {
 	if j.State == JobRunning && j.lookedAtAll() && j.Moving == 0 {
-		j.State, j.Ended = JobDone, s.now
+		j.State, j.Ended = JobDone, s.logTime()
 	}
 	s.callWorker(id)
 }

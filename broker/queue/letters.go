@@ -45,9 +45,9 @@ const lettersPerMs = 1 << 21
 // The time of a lost log may have been ahead of all clocks, so a group that starts empty also gets new source IDs.
 func (s *Set) renumberLetters() {
 	if s.letterNumberFloor == 0 && len(s.queues) == 0 {
-		s.sourceOffset = uint64(s.now)
+		s.sourceOffset = uint64(s.logTime())
 	}
-	s.letterNumberFloor = max(s.letterNumberFloor, uint64(s.now)*lettersPerMs)
+	s.letterNumberFloor = max(s.letterNumberFloor, uint64(s.logTime())*lettersPerMs)
 	for _, q := range s.queues {
 		q.outboxNext = max(q.outboxNext, s.letterNumberFloor)
 	}

@@ -57,7 +57,7 @@ func (s *Set) Look(id ID, from runs.Place, most int) (list []Stretch, more bool)
 	if q == nil {
 		return nil, false
 	}
-	l := &stretchCollector{from: from, most: most}
+	l := &stretchCollector{from: from, most: most, skipped: s.skipped}
 	if q.config.Type == Stream {
 		q.stream.Look(from.Index, func(r *runs.Run, offset uint64) bool {
 			return l.add(Stretch{Place: r.Place(), Stride: r.Stride, Count: r.Count, Number: offset, Came: r.Expires})
@@ -89,13 +89,13 @@ func (s *Set) PlaceAt(id ID, offset uint64) (at runs.Place, ok bool) {
 	return r.Place(), ok
 }
 
-// PlaceSince returns the place of the first message of a stream that came at a log time or later; ok is false if there is none yet.
+// PlaceSince returns the place of the first message of a stream that came at a time or later; ok is false if there is none yet.
 func (s *Set) PlaceSince(id ID, timeMs int64) (at runs.Place, ok bool) {
 	q := s.live(id)
 	if q == nil {
 		return at, false
 	}
-	return s.PlaceAt(id, q.stream.Since(timeMs))
+	return s.PlaceAt(id, q.stream.Since(s.fromSystemTime(timeMs)))
 }
 
 func stretchOf(r *runs.Run) Stretch {
@@ -118,11 +118,12 @@ func (c *consumer) look(l *stretchCollector) {
 
 // stretchCollector keeps the first stretches from a place on, in whatever order they are added.
 type stretchCollector struct {
-	from runs.Place
-	most int
-	list []Stretch
-	last runs.Place // of the last stretch kept, if cut
-	cut  bool       // some were left out
+	from    runs.Place
+	most    int
+	skipped int64 // see lag.go
+	list    []Stretch
+	last    runs.Place // of the last stretch kept, if cut
+	cut     bool       // some were left out
 }
 
 // add adds a stretch, and reports whether one later in the log could still be kept.
@@ -139,6 +140,11 @@ func (l *stretchCollector) add(s Stretch) bool {
 			return true
 		}
 		s.Skip(n)
+	}
+	for _, at := range [...]*int64{&s.Expires, &s.Due, &s.Since, &s.Came} {
+		if *at != 0 {
+			*at += l.skipped
+		}
 	}
 	l.list = append(l.list, s)
 	if len(l.list) == 2*l.most {

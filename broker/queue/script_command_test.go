@@ -144,6 +144,9 @@ func (a args) from() SessionKey {
 // beginning is what a new leader says first.
 func (a args) beginning() []Command {
 	list := []Command{&Began{}}
+	if a.has("restarted") {
+		list[0] = &Restarted{}
+	}
 	if a.has("q") {
 		list = append(list, &Configure{Queue: ID(a.number("q", 1)), Config: a.config()})
 	}

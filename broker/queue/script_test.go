@@ -49,6 +49,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		return s.render(s.do(a.from(), &Tick{}))
 	case "raise":
 		return s.render(s.do(a.from(), &Raise{Format: format.Version(a.number("format", int64(format.Newest)))}))
+	case "lag":
+		return s.render(s.do(a.from(), &Lag{Ms: a.number("ms", 0)}))
 	case "takeover":
 		return s.render(s.do(a.from(), &TakeOver{}))
 	case "configured":
@@ -59,6 +61,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		return s.outbox(ID(a.number("q", 1)), uint64(a.number("from", 0)))
 	case "look":
 		return s.look(ID(a.number("q", 1)), runs.Place{Index: uint64(a.number("from", 0))}, int(a.number("most", 100)))
+	case "expiry":
+		list, _ := s.set.Look(ID(a.number("q", 1)), runs.Place{}, 1)
+		return fmt.Sprintf("in %d ms\n", list[0].Expires-s.now)
 	case "pending":
 		return s.pending()
 	case "sessions":

@@ -51,7 +51,7 @@ type consumer struct {
 // unackedRun is a run of a consumer's unacked messages.
 type unackedRun struct {
 	runs.Run
-	since int64 // log time
+	since int64 // when it was delivered
 }
 
 // DeliveryOverhead is what a delivery counts for in a window in addition to its record: its frames.

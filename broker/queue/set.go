@@ -39,6 +39,7 @@ type Set struct {
 	letterNumberFloor uint64         // the lowest number for a new queue's letters; 0: there was no TakeOver
 	sourceOffset      uint64         // log time of a first TakeOver that found no queues, else 0; see Origin.Source
 	format            format.Version // governs behaviour and snapshots; see Raise
+	lag, skipped      int64          // how far log time is behind the system clock, and ahead of now; see lag.go
 	alarms            alarms
 	meter             meter // counts usage
 	jobs              map[ID][]*Job
@@ -48,7 +49,7 @@ type Set struct {
 	// of the entry being applied
 	index      uint64
 	now        int64
-	woken      int64 // log time of the last WakeAt
+	woken      int64 // time of the last WakeAt
 	out        []Effect
 	from       SessionKey
 	seq        uint64
@@ -79,12 +80,15 @@ func NewSet(account func(index uint64, bytes int64)) *Set {
 // not know; the state is then unusable.
 func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 	s.index, s.out = e.Index, out
-	before := s.now
-	s.now = max(s.now, e.Time)
-	if s.meter.on {
-		s.meter.turn(s.now)
+	before, restarted := s.now, beginsWith(e, OpRestarted)
+	if restarted {
+		s.skipLag(e.Time)
 	}
-	if s.beginning, s.early = begins(e), onlyEarly(e); s.beginning {
+	s.now = max(s.now, e.Time-s.skipped)
+	if s.meter.on {
+		s.meter.turn(s.logTime())
+	}
+	if s.beginning, s.early = restarted || beginsWith(e, OpBegan), onlyEarly(e); s.beginning {
 		s.renewLeases()
 	} else if !s.early {
 		s.elapse(before)

@@ -38,7 +38,10 @@ func (s *Set) codeShared(w *codec.Codec, withParked bool) {
 
 // codeLast codes the optional fields that follow the queues.
 func (s *Set) codeLast(w *codec.Codec) {
-	follows := func(needed bool) bool { return s.format >= format.V3 && (needed || w.Reading && len(w.Data) > 0) }
+	lags := s.lag != 0 || s.skipped != 0
+	follows := func(needed bool) bool {
+		return s.format >= format.V3 && (needed || lags || w.Reading && len(w.Data) > 0)
+	}
 	if follows(s.configured != 0 || s.letterNumberFloor != 0) {
 		codec.Int64(w, &s.configured)
 	}
@@ -47,6 +50,9 @@ func (s *Set) codeLast(w *codec.Codec) {
 	}
 	if follows(s.sourceOffset != 0) {
 		codec.Int64(w, &s.sourceOffset)
+	}
+	if follows(lags) {
+		codec.Int64(w, &s.lag, &s.skipped)
 	}
 }
 

@@ -144,7 +144,7 @@ func (s *Set) seek(q *queue, c *consumer, from StreamOffset) {
 	case OffsetAbsolute:
 		c.cursor = max(uint64(max(from.Value, 0)), t.First())
 	case OffsetTime:
-		c.cursor = t.Since(from.Value)
+		c.cursor = t.Since(s.fromSystemTime(from.Value))
 	case OffsetAgo:
 		c.cursor = t.Since(s.now - from.Value)
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// elapse fires the alarms that are due at the current log time. before is the time of the previous entry.
+// elapse fires the alarms that are due by now. before is the time of the previous entry.
 func (s *Set) elapse(before int64) {
 	for q := s.alarms.first(); q != nil && q.armed <= s.now; q = s.alarms.first() {
 		missed := q.armed > before && s.now-q.armed > lateMs
@@ -70,9 +70,9 @@ func (s *Set) unusedTooLong(q *queue) bool {
 func (*Tick) apply(s *Set)  { s.woken = 0 }
 func (*Began) apply(s *Set) { s.woken = 0 }
 
-// begins reports whether an entry is the first that a new leader has written.
-func begins(e *oplog.Entry) bool {
-	return len(e.Batches) > 0 && len(e.Batches[0].Data) > 0 && Op(e.Batches[0].Data[0]) == OpBegan
+// beginsWith reports whether op is the first command of an entry.
+func beginsWith(e *oplog.Entry, op Op) bool {
+	return len(e.Batches) > 0 && len(e.Batches[0].Data) > 0 && Op(e.Batches[0].Data[0]) == op
 }
 
 // renewLeases restarts the queues' expiry timers, because time without a running broker does not count. For quorum queues it does count, as in RabbitMQ.
@@ -254,5 +254,5 @@ func (s *Set) wake() {
 const wakeMost = 1 << 42
 
 func (s *Set) wakeAt(at int64) Effect {
-	return Effect{Kind: WakeAt, Number: uint64(min(at, s.now+wakeMost))}
+	return Effect{Kind: WakeAt, Number: uint64(min(at, s.now+wakeMost) + s.skipped)}
 }

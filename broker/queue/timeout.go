@@ -68,7 +68,7 @@ func (s *Set) cancelTimedOut(q *queue) {
 	}
 }
 
-// oldest returns the log time of the consumer's oldest unacked delivery.
+// oldest returns the time of the consumer's oldest unacked delivery.
 func (c *consumer) oldest() (since int64, holds bool) {
 	chunk, ok := c.unacked.Front()
 	if !ok {

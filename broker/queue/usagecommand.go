@@ -22,7 +22,7 @@ func (c *Identify) apply(s *Set) {
 }
 
 func (c *Meter) apply(s *Set) {
-	s.meter.turn(s.now)
+	s.meter.turn(s.logTime())
 	s.meter.on = c.On
 }
 

@@ -49,6 +49,8 @@ var commands = [...]func(*Set) Command{
 	OpTakeBack:    func(*Set) Command { return new(TakeBack) },
 	OpBegan:       func(*Set) Command { return new(Began) },
 	OpTakeOver:    func(*Set) Command { return new(TakeOver) },
+	OpLag:         func(*Set) Command { return new(Lag) },
+	OpRestarted:   func(*Set) Command { return new(Restarted) },
 	OpSettleEarly: func(s *Set) Command { return (*SettleEarly)(&s.settles) },
 }
 
@@ -124,6 +126,8 @@ func (*Began) op() Op       { return OpBegan }
 func (*TakeOver) op() Op    { return OpTakeOver }
 func (*SettleEarly) op() Op { return OpSettleEarly }
 func (*Keep) op() Op        { return OpKeep }
+func (*Lag) op() Op         { return OpLag }
+func (*Restarted) op() Op   { return OpRestarted }
 func (*Extend) op() Op      { return OpExtend }
 
 // The fields of the commands, as stored in logs and sent between nodes. Their order never changes.
@@ -142,6 +146,8 @@ func (c *Identify) code(w *codec.Codec) { c.Account.code(w) }
 func (c *Meter) code(w *codec.Codec)    { codec.Bool(w, &c.On) }
 func (c *Charge) code(w *codec.Codec)   { codeAccounts(w, &c.Accounts) }
 func (*Began) code(*codec.Codec)        {}
+func (c *Lag) code(w *codec.Codec)      { codec.Int64(w, &c.Ms) }
+func (*Restarted) code(*codec.Codec)    {}
 func (*TakeOver) code(*codec.Codec)     {}
 
 func (c *Configured) code(w *codec.Codec) { codec.Int64(w, &c.Revision) }

@@ -16,8 +16,8 @@ type Run struct {
 	Stride     uint32 // from one record to the next
 	Count      uint32
 	Size       uint32 // bytes each counts for in length limits and statistics
-	Expires    int64  // log time in milliseconds; 0: never
-	Due        int64  // log time until which it is delayed; 0: not delayed
+	Expires    int64  // the machine's time in milliseconds; 0: never
+	Due        int64  // time until which it is delayed; 0: not delayed
 	Deliveries uint32 // failed deliveries
 	Acquired   uint32 // times handed to a consumer and returned
 	Priority   uint8

@@ -8,7 +8,7 @@ import (
 // Stream is the log of a stream queue: messages that can be read repeatedly, and are dropped only by age or size. Like a lane it consists
 // of packed runs, here in segments that are dropped as a whole; unlike a lane it can be read at any offset.
 //
-// In a stream's runs, Expires is the log time at which the message arrived, and Deliveries is the hash of its filter value. A reader's
+// In a stream's runs, Expires is the time at which the message arrived, and Deliveries is the hash of its filter value. A reader's
 // unacked runs keep their bytes live even after retention has dropped them; in those runs Due is the offset of the first message plus one.
 // Before format.V3 they kept nothing live, and Due was 0.
 type Stream struct {
@@ -30,7 +30,7 @@ type segment struct {
 	first  uint64 // offset
 	count  uint64
 	bytes  int64
-	newest int64 // log time of its last message
+	newest int64 // time of its last message
 	blocks []streamBlock
 	tail   []Run
 	tailAt uint64 // offset of the first message in tail
@@ -271,5 +271,5 @@ func (t *Stream) Segments() int { return len(t.segments) }
 // Oldest is the oldest run of a stream that has a segment.
 func (t *Stream) Oldest() *Run { return t.segments[0].firstRun() }
 
-// FirstSegmentEnd is the log time of the last message in the oldest segment, from which that segment's age counts.
+// FirstSegmentEnd is the time of the last message in the oldest segment, from which that segment's age counts.
 func (t *Stream) FirstSegmentEnd() int64 { return t.segments[0].newest }
