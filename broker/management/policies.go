@@ -26,7 +26,7 @@ func policyRoutes() []route {
 
 // policyValue returns a policy's fields, without its name and vhost.
 func policyValue(p *topology.Policy) api.Object {
-	return api.Object{"pattern": p.Pattern, "apply-to": p.ApplyTo, "priority": p.Priority, "definition": p.Definition}
+	return api.Object{"pattern": p.Pattern, "apply-to": p.ApplyTo, "priority": p.FullPriority(), "definition": p.Definition}
 }
 
 func policyObject(p *topology.Policy) api.Object {

@@ -27,7 +27,7 @@ func (v *VHost) policy(operator bool, name string) *Policy {
 
 // PutPolicy creates or replaces a policy or operator policy. It applies to existing objects as soon as the call returns.
 func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator bool, w PolicyWish) (created bool, err error) {
-	record, refusal := w.check(operator, e.Forbidden)
+	record, refusal := e.checkPolicy(&w, operator)
 	if refusal != nil {
 		return false, refusal
 	}
@@ -50,7 +50,7 @@ type PlannedPolicy struct {
 
 // PlanPolicy validates a policy as PutPolicy does, but changes nothing.
 func (e *Editor) PlanPolicy(vhost, name string, operator bool, w PolicyWish) (PlannedPolicy, error) {
-	record, refusal := w.check(operator, e.Forbidden)
+	record, refusal := e.checkPolicy(&w, operator)
 	p := PlannedPolicy{vhost, name, operator, record}
 	if refusal != nil {
 		return p, refusal

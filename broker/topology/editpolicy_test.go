@@ -87,6 +87,17 @@ func TestPoliciesAreChecked(t *testing.T) {
 	}
 }
 
+// All nodes have to choose the same policy.
+func TestAPriorityHasNoFractionBeforeTheUpgrade(t *testing.T) {
+	w, p := newWorld(t, unfinalised), wish(t, "", `{"max-length":1}`)
+	p.Priority = json.Number("1.5")
+	_, err := w.PutPolicy(ctx, "/", "p", false, p)
+	w.must(err)
+	if got := w.vhost().policy(false, "p").FullPriority(); got != int64(1) {
+		t.Errorf("its priority is %v", got)
+	}
+}
+
 // TestAPriorityOfAnySizeKeepsItsSign: who writes many nines wants the policy to overrule all others.
 func TestAPriorityOfAnySizeKeepsItsSign(t *testing.T) {
 	for written, want := range map[json.Number]int64{

@@ -196,7 +196,7 @@ func (t *transition) policyEvents(operator bool, cleared string, names []string,
 			return nil
 		}
 		ofPolicy, ofQueue, says = "policy.set", "queue.policy.updated", protocol.Table{
-			field("pattern", r.Pattern), field("apply-to", r.ApplyTo), field("priority", r.Priority),
+			field("pattern", r.Pattern), field("apply-to", r.ApplyTo), field("priority", r.FullPriority()),
 			field("definition", fieldOf(masked(record[any](r.Definition)), 0)),
 		}
 	}
@@ -215,7 +215,7 @@ func (t *transition) policyEvents(operator bool, cleared string, names []string,
 
 // equalsRecord reports whether p is not nil and equals r.
 func (p *Policy) equalsRecord(r *PolicyRecord) bool {
-	return p != nil && p.Pattern == r.Pattern && p.ApplyTo == r.ApplyTo && p.Priority == r.Priority && bytes.Equal(p.Definition, r.Definition)
+	return p != nil && p.Pattern == r.Pattern && p.ApplyTo == r.ApplyTo && p.FullPriority() == r.FullPriority() && bytes.Equal(p.Definition, r.Definition)
 }
 
 // follows reports whether the policy, or the operator policy, of that name is in force for the queue.

@@ -27,7 +27,16 @@ type PolicyRecord struct {
 	Pattern    string          `json:"pattern"`
 	ApplyTo    string          `json:"apply-to"` // one of ApplyTo
 	Priority   int64           `json:"priority"`
+	Fraction   float64         `json:"fraction,omitempty"` // of the priority, with its sign; from format.V3 on
 	Definition json.RawMessage `json:"definition"`
+}
+
+// FullPriority returns the priority as it was set: an int64, or a float64 if it has a fraction.
+func (r *PolicyRecord) FullPriority() any {
+	if r.Fraction != 0 {
+		return float64(r.Priority) + r.Fraction
+	}
+	return r.Priority
 }
 
 // What a policy may apply to.
@@ -189,7 +198,7 @@ func (b *builder) setPolicies(v *VHost, name string, operator bool, p *Policy) {
 
 // compare orders policies by precedence: higher priority first, then by name.
 func (p *Policy) compare(with *Policy) int {
-	return cmp.Or(cmp.Compare(with.Priority, p.Priority), cmp.Compare(p.Name, with.Name))
+	return cmp.Or(cmp.Compare(with.Priority, p.Priority), cmp.Compare(with.Fraction, p.Fraction), cmp.Compare(p.Name, with.Name))
 }
 
 // policyChange is a policy that was created (before is nil), deleted (after is nil) or replaced.

@@ -19,6 +19,15 @@ type PolicyWish struct {
 	Pattern, ApplyTo, Priority, Definition any
 }
 
+// checkPolicy is check in the format in force: the first release knows no fractions.
+func (e *Editor) checkPolicy(w *PolicyWish, operator bool) (PolicyRecord, *protocol.Error) {
+	r, refusal := w.check(operator, e.Forbidden)
+	if !e.finalised() {
+		r.Fraction = 0
+	}
+	return r, refusal
+}
+
 // check returns the record for the requested policy, or an error that lists all its faults.
 func (w *PolicyWish) check(operator bool, forbidden map[string]bool) (PolicyRecord, *protocol.Error) {
 	r := PolicyRecord{ApplyTo: applyToAll}
@@ -39,7 +48,7 @@ func (w *PolicyWish) check(operator bool, forbidden map[string]bool) (PolicyReco
 	return r, nil
 }
 
-// readPriority accepts any number. Unlike RabbitMQ it truncates fractions, and it clamps values beyond 64 bits.
+// readPriority accepts any number. It clamps values beyond 64 bits.
 func (w *PolicyWish) readPriority(r *PolicyRecord) string {
 	if w.Priority == nil {
 		return ""
@@ -57,6 +66,7 @@ func (w *PolicyWish) readPriority(r *PolicyRecord) string {
 		if n = int64(max(f, math.MinInt64)); f >= math.MaxInt64 { // an out-of-range conversion differs between processors
 			n = math.MaxInt64
 		}
+		_, r.Fraction = math.Modf(f)
 	}
 	r.Priority = n
 	return ""

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -48,6 +49,27 @@ func (m *management) home() string {
 		m.t.Fatal(err)
 	}
 	return url.PathEscape(uri.Vhost)
+}
+
+func TestTheFractionOfAPolicysPriorityCounts(t *testing.T) {
+	t.Parallel()
+	connect(t).since4()
+	m, c := manage(t), connect(t)
+	c.confirming()
+	for _, pair := range [][2]float64{{1, 1.1}, {1.25, 1.5}, {-0.5, 0}, {-1.5, -1.25}} {
+		q, name := c.queue(nil), unique("policy")
+		for i, suffix := range []string{"a", "b"} {
+			path := "/policies/" + m.home() + "/" + name + suffix
+			m.must(created, put, path, object{
+				"pattern": "^" + regexp.QuoteMeta(q) + "$", "priority": pair[i], "definition": object{"max-length": i + 1, "overflow": "reject-publish"},
+			})
+			t.Cleanup(func() { m.try(remove, path, nil) })
+			m.shows(pair[i], path, "priority")
+		}
+		for _, want := range []bool{true, true, false} {
+			equal(t, fmt.Sprint("confirmed with priorities ", pair), c.confirm("", q, amqp.Publishing{}), want)
+		}
+	}
 }
 
 func TestPolicyOfTheHighestPriorityHoldsAlone(t *testing.T) {

@@ -38,6 +38,7 @@ const (
 	//   - letters whose numbers keep rising in a group's next era
 	//   - nodes that expire each other's leases in etcd
 	//   - timers that leave out a jump of the clock at the next start
+	//   - priorities of policies with a fraction
 	V3 Version = 3
 	// Newest is the highest format that this program knows.
 	Newest = V3

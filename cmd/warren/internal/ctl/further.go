@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math/big"
 	"net/http"
 	"os"
 	"slices"
@@ -131,13 +132,14 @@ func matchingPolicies(c *call) (output, error) {
 		fits := to == "all" || to == kind+"s" || kind == "queue" && (to == of.Type+"s" || to == of.Type+"_queues")
 		return fits && pattern.Stored(text).Match(c.args[0])
 	})
-	slices.SortStableFunc(rows, func(a, b object) int { return cmp.Compare(priorityOf(b), priorityOf(a)) })
+	slices.SortStableFunc(rows, func(a, b object) int { return priorityOf(b).Cmp(priorityOf(a)) })
 	return show(rows, columnsOf("name pattern apply-to definition=$ priority")), err
 }
 
-func priorityOf(policy object) int64 {
+func priorityOf(policy object) *big.Rat {
 	n, _ := policy["priority"].(json.Number)
-	priority, _ := n.Int64() // priorities are integers
+	priority := new(big.Rat)
+	priority.SetString(n.String())
 	return priority
 }
 
