@@ -67,6 +67,9 @@ type Group struct {
 	// Former are nodes that were taken out of Members, and may still vote or have the only copies. The leader clears it once the group has
 	// arrived. Since format.V3.
 	Former []uint64 `json:"former,omitempty"`
+	// Voters are, during a move, the nodes that were last known to vote. The other members are targets, and may have nothing. The leader
+	// updates it shortly after each step, and clears it with Former. Since format.V3.
+	Voters []uint64 `json:"voters,omitempty"`
 	// Added are members that stay beyond Size, and Barred are nodes that get no member, both by an operator's order. Since format.V3.
 	Added  []uint64 `json:"added,omitempty"`
 	Barred []uint64 `json:"barred,omitempty"`
@@ -304,7 +307,7 @@ func (r *Registry) Listen(f func(*View)) {
 }
 
 // Join adds a node to the cluster, and returns it with its number. A known UUID keeps its number. A node with the same name and another
-// UUID is assumed to have lost its directory, and is forgotten; while it is alive, Join waits.
+// UUID is assumed to have lost its directory, and is forgotten; while it is alive, or an only copy is moving to it, Join waits.
 func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 	for {
 		v, changed := r.next()
@@ -326,24 +329,39 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 		}
 		v.begin(&t, n.Begins)
 		if old, ok := v.namesake(n); ok {
-			if v.Alive[old.ID] {
+			if busy := v.busy(&old); busy != nil {
 				select {
 				case <-changed:
 					continue
 				case <-ctx.Done():
-					return n, fmt.Errorf("a node called %s is running at %s: give this one another node_name (%w)", n.Name, old.Address, ctx.Err())
+					return n, fmt.Errorf("%w (%w)", busy, ctx.Err())
 				}
 			}
-			if groups := v.Alone(old.ID); len(groups) > 0 {
+			groups, staying := v.without(old.ID)
+			if len(groups) > 0 {
 				return n, fmt.Errorf("group %d is nowhere but on the node that was called %s before, in another data directory: give this one another name; if that directory is lost for good, give_up_group helps", groups[0], n.Name)
 			}
 			t.Guards = append(t.Guards, v.guard(knownPrefix+old.UUID), meta.Guard{Key: AliveKey(old.ID)})
+			t.Guards = append(t.Guards, staying...)
 			t.Ops = append(t.Ops, v.removal(&old)...)
 		}
 		if _, err = r.store.Commit(ctx, t, nil); !errors.Is(err, meta.ErrConflict) {
 			return n, err
 		}
 	}
+}
+
+// busy returns why a node cannot be replaced yet, if that may pass: a lease ends, and a move to a dead node is cancelled.
+func (v *View) busy(n *Node) error {
+	if v.Alive[n.ID] {
+		return fmt.Errorf("a node called %s is running at %s: give this one another node_name", n.Name, n.Address)
+	}
+	groups := v.Needs(n.ID)
+	if len(groups) == 0 || slices.ContainsFunc(groups, func(id uint64) bool { return v.Groups[id].From == 0 || v.Groups[id].From == n.ID }) {
+		return nil
+	}
+	return fmt.Errorf("group %d was moving from %s to the node that was called %s before, in another data directory: start both; "+
+		"if that directory is lost for good, warren doctor says what helps", groups[0], v.Nodes[v.Groups[groups[0]].From].Name, n.Name)
 }
 
 // namesake returns another node with the same name.

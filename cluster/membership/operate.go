@@ -21,11 +21,15 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 	if v.Alive[id] {
 		return fmt.Errorf("node %s is running: stop it first", n.Name)
 	}
-	if groups := v.Alone(id); len(groups) > 0 {
+	groups, staying := v.without(id)
+	if len(groups) > 0 {
 		return fmt.Errorf("node %s alone holds group %d: any messages in it would be lost. Start and drain the node, or see give_up_group", n.Name, groups[0])
 	}
-	err := r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID), {Key: AliveKey(id)}}, v.removal(&n)...)
+	err := r.commit(ctx, append(staying, v.guard(knownPrefix+n.UUID), meta.Guard{Key: AliveKey(id)}), v.removal(&n)...)
 	if errors.Is(err, meta.ErrConflict) {
+		if r.View() != v {
+			return r.Forget(ctx, id)
+		}
 		return fmt.Errorf("node %s has just started", n.Name)
 	}
 	return err
@@ -131,7 +135,7 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 		first = []uint64{survivor}
 	}
 	g.Members, g.First, g.Prefer, g.From, g.Kept = slices.Clone(first), slices.Clone(first), 0, 0, survivor
-	g.Added, g.Barred, g.Former = nil, nil, nil
+	g.Added, g.Barred, g.Former, g.Voters = nil, nil, nil, nil
 	g.Era++
 	var away []meta.Guard
 	for _, id := range lost {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/cluster/raftlog"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -102,13 +103,13 @@ func (c *Controller) Step(ctx context.Context) {
 	}
 }
 
-// arrivals returns the updated records of groups that have completed their move, as their leader on this node knows.
+// arrivals returns the updated records of groups that have completed their move or a step of it, as their leader on this node knows.
 // An only copy that was moving to a node that is not alive stays where it is.
 func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64]membership.Group {
 	done := map[uint64]membership.Group{}
 	for _, s := range list {
 		g, ok := v.Groups[s.Group]
-		if !ok || g.From == 0 && len(g.Former) == 0 || s.Leader != self {
+		if !ok || g.From == 0 && len(g.Former)+len(g.Voters) == 0 || s.Leader != self {
 			continue
 		}
 		switch {
@@ -116,9 +117,13 @@ func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64
 		case g.From == self && sameNodes(s.Voters, []uint64{self}) && len(g.Members) == 1 && !v.Alive[g.Members[0]]:
 			g.Members = []uint64{self}
 		default:
+			if v.Format >= format.V3 && !sameNodes(g.Voters, s.Voters) {
+				g.Voters = slices.Clone(s.Voters)
+				done[s.Group] = g
+			}
 			continue
 		}
-		g.From, g.Former = 0, nil
+		g.From, g.Former, g.Voters = 0, nil, nil
 		done[s.Group] = g
 	}
 	return done

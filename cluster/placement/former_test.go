@@ -31,3 +31,48 @@ func TestFormerMembersAreRememberedUntilTheGroupHasArrived(t *testing.T) {
 		}
 	}
 }
+
+func TestVotersAreRecordedDuringAMove(t *testing.T) {
+	for _, version := range []format.Version{format.V2, format.V3} {
+		v := nodes("", "", "")
+		v.Format, v.Groups[1] = version, membership.Group{Members: []uint64{1}, Size: 3}
+		settle(t, v)
+		for _, c := range []struct{ voters, want []uint64 }{{nil, []uint64{1}}, {[]uint64{1, 3}, []uint64{1, 3}}, {[]uint64{1, 2, 3}, nil}} {
+			led := []raftlog.Status{{Group: 1, Leader: 1, Voters: c.voters}}
+			if c.voters != nil {
+				maps.Copy(v.Groups, arrivals(v, 1, led))
+				if again := arrivals(v, 1, led); len(again) > 0 {
+					t.Errorf("format %d: written twice: %v", version, again)
+				}
+			}
+			if version == format.V2 {
+				c.want = nil
+			}
+			if got := v.Groups[1].Voters; !sameNodes(got, c.want) {
+				t.Errorf("format %d: %v vote, and %v are recorded", version, c.voters, got)
+			}
+		}
+	}
+}
+
+func TestADeadTargetIsDeleted(t *testing.T) {
+	for _, before := range [][]uint64{{1}, {1, 2, 3}} {
+		v := nodes(make([]string, 5)...)
+		v.Format, v.Alive[3], v.Groups[1] = format.V3, false, membership.Group{Members: before, Size: len(before)}
+		var err error
+		for _, node := range []uint64{4, 5} {
+			if v.Groups[1], err = AddMember(v, 1, node); err != nil {
+				t.Fatal(err)
+			}
+			v.Alive[node] = false
+		}
+		if _, err = DeleteMember(v, Wishes{}, 1, 1); err == nil {
+			t.Errorf("%v: a holder is deleted", before)
+		}
+		for _, node := range []uint64{4, 5} {
+			if v.Groups[1], err = DeleteMember(v, Wishes{}, 1, node); err != nil || len(v.Alone(node)) > 0 {
+				t.Errorf("%v: %+v, %v", before, v.Groups[1], err)
+			}
+		}
+	}
+}

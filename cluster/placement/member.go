@@ -36,25 +36,27 @@ func AddMember(v *membership.View, id, node uint64) (membership.Group, error) {
 }
 
 // DeleteMember returns a group without its member on a node, and bars that node from the group. Other queues share the group, so it keeps
-// at least the quorum of its size, and a live majority.
+// at least the quorum of its size, and a live majority. A dead target counts for no majority, and need not arrive first.
 func DeleteMember(v *membership.View, w Wishes, id, node uint64) (membership.Group, error) {
 	g := v.Groups[id]
 	left, a := except(g.Members, node), newAssignment(v, w)
+	cancels := g.Awaits(node) && !v.Alive[node] && 2*v.Living(g.Voters) > len(g.Voters)
 	switch least := a.reachable(a.sizeOf(&g))/2 + 1; {
 	case len(left) == len(g.Members):
 		return g, nil
 	case len(left) == 0:
 		return g, ErrLast
-	case g.From != 0:
+	case g.From != 0 && !cancels:
 		return g, ErrMoving
 	case len(left) < least:
 		return g, fmt.Errorf("the queues of group %d need %d members at least: add one first", id, least)
+	case cancels:
 	case 2*v.Living(left) <= len(left):
 		return g, fmt.Errorf("group %d would have no running majority", id)
 	case 2*v.Living(g.Members) <= len(g.Members): // the present members must agree to the change
 		return g, fmt.Errorf("group %d has no running majority: start its nodes or, if they are lost, use recover_group", id)
 	}
-	if len(left) == 1 {
+	if len(left) == 1 && !cancels {
 		g.From = node // the remaining member may not have everything yet
 	}
 	setMembers(v, &g, left)

@@ -208,7 +208,7 @@ func (a *assignment) vacate(g *membership.Group, members []uint64, size, want in
 
 // onlyOnDrained reports whether a group's only copy is on a drained node that can still hand it over.
 func (a *assignment) onlyOnDrained(g *membership.Group, members []uint64) bool {
-	return len(members) == 1 && g.From == 0 && a.view.Drained[members[0]] && a.view.Alive[members[0]]
+	return len(members) == 1 && g.From == 0 && !g.Awaits(members[0]) && a.view.Drained[members[0]] && a.view.Alive[members[0]]
 }
 
 // put records a group's new members, if they differ, and which of them are added beyond its size.
@@ -233,9 +233,10 @@ func (a *assignment) put(id uint64, size int, members []uint64, added ...uint64)
 	a.changed[id] = g
 }
 
-// setMembers changes the members of a group, and remembers those that are to leave.
+// setMembers changes the members of a group, and remembers those that vote and those that are to leave.
 func setMembers(v *membership.View, g *membership.Group, members []uint64) {
-	if v.Format >= format.V3 { // leaders of the first release would never clear it
+	if v.Format >= format.V3 { // leaders of the first release would never clear them
+		g.Voters = g.Holders()
 		g.Former = slices.DeleteFunc(slices.Concat(g.Former, g.Members), func(node uint64) bool { return slices.Contains(members, node) })
 	}
 	g.Members = members

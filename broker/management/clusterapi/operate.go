@@ -92,9 +92,9 @@ func (q *request) forgetNode() (*api.Answer, error) {
 	return nil, api.Missing(fmt.Sprintf("there is no node %s in the cluster", name))
 }
 
-// lastCopyOn returns a group whose only copy may be on n, a node that is down, or 0 if there is none. The metadata does not show this: it
-// lists the replacements of forgotten nodes, which receive no data while the group has no quorum. Cluster.Forget rejects the cases that the
-// metadata does show.
+// lastCopyOn returns a group whose only copy may be on n, a node that is down, or 0 if there is none. Before format 3 the metadata does not show
+// this: it lists the replacements of forgotten nodes, which receive no data while the group has no quorum. Cluster.Forget rejects the cases
+// that the metadata does show.
 func (q *request) lastCopyOn(n cluster.Node) uint64 {
 	if n.Alive {
 		return 0

@@ -36,9 +36,19 @@ func setReplica(kind string, on bool) func(*request) (*api.Answer, error) {
 			return nil, api.BadRequest("not_a_member")
 		case q.Nodes.Single():
 			return nil, api.BadRequest("last_node")
+		case !n.Alive && q.lostQuorum(one.Group):
+			return nil, api.BadRequest(fmt.Sprintf("group %d has no running majority: start its nodes or, if they are lost, use recover_group", one.Group))
 		}
 		return api.Done(api.Wrong(q.Nodes.SetMember(q.Context(), one.Group, n.ID, on)))
 	}, "node")
+}
+
+// lostQuorum asks the members of a replicated group whether it has lost its quorum. The metadata do not show the vote of a node that died
+// just after it got it.
+func (q *request) lostQuorum(group uint64) bool {
+	return slices.ContainsFunc(q.groupViews(q.Context()), func(g *groupView) bool {
+		return g.id == group && len(g.wanted.Members) > 1 && g.quorumLost(q.Names())
+	})
 }
 
 // holders returns a function that maps a group to its currently desired members.

@@ -97,12 +97,13 @@ func (n *Node) awaitDispensable(ctx context.Context, node uint64, voters map[uin
 	return err
 }
 
-// dispensable fails unless every group can continue without a node, both with its planned members and with the voters that the node last saw.
+// dispensable fails unless every group can continue without a node, with its planned members, its recorded voters, and those that the
+// node last saw.
 func dispensable(v *membership.View, node uint64, voters map[uint64][]uint64) error {
 	for _, id := range slices.Sorted(maps.Keys(v.Groups)) {
 		g := v.Groups[id]
 		mayVote := voters == nil && slices.Contains(g.Former, node) // it has not run, so it does not know how far the move is
-		if mayVote || g.From == node || needs(v, g.Members, node) || needs(v, voters[id], node) {
+		if mayVote || g.From == node || needs(v, g.Members, node) || needs(v, g.Voters, node) || needs(v, voters[id], node) {
 			return fmt.Errorf("group %d would lose its only copy or its majority with this node: start it and any node that is down, "+
 				"and move its queues away first (rabbitmq-queues shrink %s)", id, v.Nodes[node].Name)
 		}

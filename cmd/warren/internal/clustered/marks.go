@@ -44,7 +44,7 @@ func (n *Node) checkCopy(uuid string) error {
 
 // needed returns instructions for the operator if a node with an old copy cannot start from scratch, because it has the only copy of some groups.
 func (n *Node) needed(v *membership.View, id uint64, old error) error {
-	alone := v.Alone(id)
+	alone := v.Needs(id)
 	if len(alone) == 0 {
 		return nil
 	}

@@ -226,7 +226,7 @@ func (n *Node) giveAway(ctx context.Context) error {
 	defer ticker.Stop()
 	for {
 		v := n.registry.View()
-		alone := v.Alone(n.Self.ID)
+		alone := slices.DeleteFunc(v.Alone(n.Self.ID), func(id uint64) bool { return n.awaitsInVain(v, id) })
 		if len(alone) == 0 {
 			return nil
 		}
@@ -240,6 +240,15 @@ func (n *Node) giveAway(ctx context.Context) error {
 			return fmt.Errorf("the node is drained, but still the only one that has all of these groups: %v; see list_groups before you stop it", alone)
 		}
 	}
+}
+
+// awaitsInVain reports whether this node is only the target of a group's move, which cannot go on while its sources are down.
+func (n *Node) awaitsInVain(v *membership.View, group uint64) bool {
+	if voters, _, _ := n.host.Members(group); slices.Contains(voters, n.Self.ID) { // the record may lag
+		return false
+	}
+	g := v.Groups[group]
+	return g.From != 0 && g.From != n.Self.ID && !v.Alive[g.From] || g.Awaits(n.Self.ID) && 2*v.Living(g.Voters) <= len(g.Voters)
 }
 
 // hasTaker reports whether another node can take this node's groups.
