@@ -16,8 +16,7 @@ import (
 
 // lease is the etcd lease of the node's ephemeral pairs. Without one, nothing ephemeral can be written.
 type lease struct {
-	grace atomic.Bool // the nodes expire it, not etcd
-	idle  atomic.Pointer[renewals]
+	idle atomic.Pointer[renewals]
 
 	mu   sync.Mutex
 	now  clientv3.LeaseID
@@ -98,7 +97,6 @@ func (s *Store) grant(ctx context.Context, within time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("taking a lease: %w", unavailable(err))
 	}
-	s.lease.grace.Store(seconds > graceSeconds)
 	s.lease.set(response.ID)
 	s.lease.note(time.Now(), s.TTL)
 	return nil
@@ -121,12 +119,8 @@ func (s *Store) leaseSeconds(ctx context.Context) (int64, error) {
 // and so will this node.
 func (s *Store) keepAlive() {
 	for s.ctx.Err() == nil {
-		if s.lease.grace.Load() {
-			s.sleep(s.TTL / 3)
-		} else {
-			s.renewByStream()
-		}
 		if s.leaseAlive() || s.ctx.Err() != nil {
+			s.sleep(s.TTL / 3)
 			continue
 		}
 		s.lease.set(0)
@@ -137,19 +131,6 @@ func (s *Store) keepAlive() {
 		for pause := pauseLeast; s.grant(s.ctx, s.Timeout) != nil && s.ctx.Err() == nil; pause = min(2*pause, pauseMost) {
 			s.sleep(pause)
 		}
-	}
-}
-
-// renewByStream has etcd's client renew a lease without grace, until it seems lost or the Store is closed. A member that is stopping takes
-// no new requests, but still serves the stream, and still expires leases.
-func (s *Store) renewByStream() {
-	answers, err := s.Client.KeepAlive(s.ctx, s.lease.id())
-	if err != nil {
-		return
-	}
-	for answer := range answers {
-		s.lease.note(time.Now(), s.TTL)
-		s.verifyRevision(answer.Revision)
 	}
 }
 
@@ -178,6 +159,7 @@ func (s *Store) Renew(ctx context.Context) error {
 }
 
 // renewals is a stream for renewing the lease. It is used until it fails: with a password, each new stream costs etcd a login.
+// And a member that is stopping takes no new streams, but still serves this one, and still expires leases.
 type renewals struct {
 	etcdserverpb.Lease_LeaseKeepAliveClient
 	end context.CancelFunc
