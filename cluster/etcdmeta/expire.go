@@ -24,7 +24,7 @@ const (
 // expiry revokes the leases of silent nodes that hold pairs of a Store. owner: Store.expireLeases
 type expiry struct {
 	*Store
-	holds map[int64]time.Time // by lease: it is not over before then
+	holds map[int64]time.Time // by lease: it is not checked before then
 }
 
 func (s *Store) expireLeases() {
@@ -59,7 +59,7 @@ func (e *expiry) check(id int64, now func() time.Time) (holds bool) {
 	case err != nil:
 		return true
 	case !overdue(left):
-		e.holds[id] = now().Add(time.Duration(left.TTL%graceSeconds) * time.Second)
+		e.holds[id] = now().Add(min(time.Duration(left.TTL%graceSeconds)*time.Second, e.TTL)) // a new leader may report an endless lease
 		return left.TTL >= 0
 	case !e.lease.steady(now(), e.TTL) || !e.surelyOverdue(ctx, left.ID):
 		return true

@@ -3,6 +3,7 @@ package etcdmeta
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -107,5 +108,21 @@ func TestWhenALeaseIsExpired(t *testing.T) {
 				t.Errorf("want expired %v; the renewal says %v", c.expired, err)
 			}
 		})
+	}
+}
+
+// TestAnEndlessLeaseIsCheckedAgain: a leader of etcd 3.4 reports the longest duration for every lease until it has taken over their expiry.
+func TestAnEndlessLeaseIsCheckedAgain(t *testing.T) {
+	const ttl = time.Hour
+	s := newServer(t)
+	s.withGrace("pair", ttl)
+	watcher := s.open(Options{TTL: ttl})
+	watcher.die()
+	watcher.ctx = t.Context()
+	watcher.Client.Lease = aged{Lease: watcher.Client.Lease, seconds: graceSeconds + 3600 - int64(math.MaxInt64/time.Second)}
+	e := expiry{Store: watcher.Store, holds: map[int64]time.Time{}}
+	e.round(time.Now)
+	if wait := time.Until(e.holds[int64(watcher.leaseOf("pair"))]); wait > ttl {
+		t.Errorf("the next check is in %v", wait)
 	}
 }
