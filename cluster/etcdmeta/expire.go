@@ -24,7 +24,8 @@ const (
 // expiry revokes the leases of silent nodes that hold pairs of a Store. owner: Store.expireLeases
 type expiry struct {
 	*Store
-	holds map[int64]time.Time // by lease: it is not checked before then
+	holds  map[int64]time.Time // by lease: it is not checked before then
+	spared []int64             // overdue leases whose nodes were given time to reconnect
 }
 
 func (s *Store) expireLeases() {
@@ -38,6 +39,7 @@ func (s *Store) expireLeases() {
 func (e *expiry) round(now func() time.Time) {
 	own, all := int64(e.lease.id()), e.mirror.leases()
 	maps.DeleteFunc(e.holds, func(_ int64, until time.Time) bool { return !now().Before(until) })
+	e.spared = slices.DeleteFunc(e.spared, func(id int64) bool { return !slices.Contains(all, id) })
 	at, _ := slices.BinarySearch(all, own)
 	holding := 0
 	for _, id := range slices.Concat(all[at:], all[:at]) {
@@ -59,15 +61,27 @@ func (e *expiry) check(id int64, now func() time.Time) (holds bool) {
 	case err != nil:
 		return true
 	case !overdue(left):
+		e.spared = slices.DeleteFunc(e.spared, func(other int64) bool { return other == id })
 		e.holds[id] = now().Add(min(time.Duration(left.TTL%graceSeconds)*time.Second, e.TTL)) // a new leader may report an endless lease
 		return left.TTL >= 0
-	case !e.lease.steady(now(), e.TTL) || !e.surelyOverdue(ctx, left.ID):
+	case e.spare(id, now()) || !e.lease.steady(now(), e.TTL) || !e.surelyOverdue(ctx, left.ID):
 		return true
 	}
 	if _, err = e.Client.Revoke(ctx, left.ID); err == nil {
 		e.Logger.Info().Int64("lease", id).Msg("a node has not renewed its lease, which is ended now")
 	}
 	return false
+}
+
+// spare reports whether it gives an overdue lease's node time to reconnect: an outage that was brief for this node's TTL may be long for
+// that one's. It does so only once, since renewals keep failing while etcd is slow.
+func (e *expiry) spare(id int64, now time.Time) bool {
+	until := e.lease.reconnected()
+	if !now.Before(until) || slices.Contains(e.spared, id) {
+		return false
+	}
+	e.holds[id], e.spared = until, append(e.spared, id)
+	return true
 }
 
 // AwaitExpiry waits until every overdue lease that holds pairs is revoked or renewed. That takes a TTL from Open if no other node runs.

@@ -126,3 +126,31 @@ func TestAnEndlessLeaseIsCheckedAgain(t *testing.T) {
 		t.Errorf("the next check is in %v", wait)
 	}
 }
+
+// TestAShorterLeaseOutlivesAnOutage that is brief for the watching node. Further failures do not keep a dead node's lease.
+func TestAShorterLeaseOutlivesAnOutage(t *testing.T) {
+	s := newServer(t)
+	owner := s.withGrace("pair", time.Minute)
+	watcher := s.open(Options{TTL: time.Hour})
+	watcher.die()
+	watcher.lease.allBack, watcher.lease.failed = time.Time{}, time.Time{}
+	watcher.lease.idle.Store(nil)
+	now := time.Now()
+	if watcher.Renew(t.Context()) == nil {
+		t.Fatal("the renewal did not fail")
+	}
+	watcher.ctx = t.Context()
+	etcd, e := watcher.Client.Lease, expiry{Store: watcher.Store, holds: map[int64]time.Time{}}
+	for i, c := range []struct {
+		silent  int64
+		expired bool
+	}{{61, false}, {0, false}, {61, false}, {61, true}} {
+		watcher.Client.Lease = aged{Lease: etcd, seconds: c.silent}
+		e.round(func() time.Time { return now })
+		if err := owner.Renew(t.Context()); (err != nil) != c.expired {
+			t.Fatalf("round %d: want expired %v; the renewal says %v", i, c.expired, err)
+		}
+		now = now.Add(2 * time.Minute)
+		watcher.lease.noteFailure(now)
+	}
+}

@@ -24,6 +24,7 @@ type lease struct {
 
 	answered time.Time // when etcd last granted or renewed it
 	allBack  time.Time // when every live node has had time to do so too, after the last long pause
+	failed   time.Time // when a renewal last went unanswered
 }
 
 // reconnectTime is how long a node may need to reach an etcd that is back: an attempt by a dead route, a pause, and another attempt.
@@ -50,6 +51,19 @@ func (l *lease) steady(now time.Time, ttl time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.paused(now, ttl) && !now.Before(l.allBack)
+}
+
+func (l *lease) noteFailure(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.failed = now
+}
+
+// reconnected returns when other nodes have had time to reconnect, if what failed this node's last unanswered renewal hit them too.
+func (l *lease) reconnected() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failed.Add(reconnectTime)
 }
 
 func (l *lease) set(id clientv3.LeaseID) {
@@ -180,6 +194,7 @@ func (s *Store) renew(ctx context.Context) (revision int64, err error) {
 	r := s.lease.idle.Swap(nil)
 	if r == nil {
 		if r, err = s.openRenewals(ctx); err != nil {
+			s.lease.noteFailure(time.Now())
 			return 0, clientv3.ContextError(ctx, err)
 		}
 	}
@@ -190,6 +205,7 @@ func (s *Store) renew(ctx context.Context) (revision int64, err error) {
 		r.end()
 	}
 	if err != nil {
+		s.lease.noteFailure(time.Now())
 		return 0, clientv3.ContextError(ctx, err)
 	}
 	if answer.TTL <= 0 {
