@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -48,6 +49,38 @@ func TestAStartEndsTheLeaseOfItsLastLife(t *testing.T) {
 	n.ready()
 	n.fill("kept", nil)
 	n.kill()
+	n.awaitFirstLeaseOverdue()
+	n.launch("--cluster-listen", address, "--cluster-address", strings.Replace(address, "127.0.0.1", "localhost", 1))
+	n.ready()
+	n.has("kept")
+}
+
+// TestAResetEndsTheLeaseOfADeadNode, which no other node was there to expire, however long its own lease is.
+func TestAResetEndsTheLeaseOfADeadNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	n := newNodeWithEtcd(t)
+	n.launch("--node-name", "n2", "--data-dir", filepath.Join(n.dir, "n2"), "--listen", n.at[2])
+	dead := n.process
+	dead.addr = n.at[2]
+	dead.ready()
+	n.launch("--cluster-lease", "1m", "--role", "frontend")
+	n.ready()
+	c := &trio{t: t, dir: n.dir}
+	if said, code := c.ctl(0, "stop_app"); code != 0 {
+		t.Fatal(said)
+	}
+	dead.kill()
+	n.awaitFirstLeaseOverdue()
+	if said, code := c.ctl(0, "reset", "--timeout", "40"); code != 0 {
+		t.Error(said)
+	}
+}
+
+func (n *nodeWithEtcd) awaitFirstLeaseOverdue() {
+	t := n.t
+	t.Helper()
 	etcd := n.client(n.at[1])
 	alive, err := etcd.Get(t.Context(), "/warren/cluster/alive/1")
 	must(t, err)
@@ -55,7 +88,4 @@ func TestAStartEndsTheLeaseOfItsLastLife(t *testing.T) {
 		left, err := etcd.TimeToLive(t.Context(), clientv3.LeaseID(alive.Kvs[0].Lease))
 		return err == nil && left.GrantedTTL-left.TTL > 3
 	})
-	n.launch("--cluster-listen", address, "--cluster-address", strings.Replace(address, "127.0.0.1", "localhost", 1))
-	n.ready()
-	n.has("kept")
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// departTime bounds asking the cluster to remove this node.
+// departTime bounds asking the cluster to remove this node. Waiting for the leases of silent nodes may take one lease more.
 const departTime = 30 * time.Second
 
 // reset takes the stopped node out of its cluster, and sets its data aside. It returns a message that says where.
@@ -91,7 +91,7 @@ func (p *program) depart(ctx context.Context, force bool) (names []string, err e
 		names = append(names, "etcd")
 	}
 	mayGo := func([]string) error { return nil }
-	ctx, cancel := context.WithTimeout(ctx, departTime)
+	ctx, cancel := context.WithTimeout(ctx, departTime+o.Lease)
 	defer cancel()
 	if identity != nil && !clusterBySettings(p.values) {
 		names = append(names, "cluster")

@@ -58,8 +58,8 @@ func (n *Node) endIfDead(ctx context.Context, other membership.Node) {
 	}
 }
 
-// endLeftovers revokes, at a start, the leases that ran out while no node was there to expire them. Another node that still listens keeps
-// its lease for now: etcd may have just returned. If a step fails, the lease is expired later.
+// endLeftovers revokes, at a start or reset, the leases that ran out while no node was there to expire them. Another node that still
+// listens keeps its lease for now: etcd may have just returned. If a step fails, the lease is expired later.
 func (n *Node) endLeftovers(ctx context.Context, uuid string) {
 	ctx, cancel := context.WithTimeout(ctx, openLeast)
 	defer cancel()

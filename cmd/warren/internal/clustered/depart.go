@@ -59,6 +59,7 @@ func Depart(ctx context.Context, o Options, last Last, mayGo func(others []strin
 	} else if err != nil {
 		return fmt.Errorf("the cluster cannot be asked whether it needs this node: %w; force_reset does not ask", err)
 	}
+	n.endLeftovers(ctx, uuid)
 	if err := n.nodesPart.AwaitExpiry(ctx); err != nil { // dead nodes must not count towards a majority
 		return err
 	}
