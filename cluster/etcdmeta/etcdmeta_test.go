@@ -387,6 +387,7 @@ func TestALeaseOutlivesEtcd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	<-answers // without a first answer, the client would wait for its dial timeout
 	s.stop()
 	for range answers { // until it seems lost
 	}
