@@ -111,7 +111,7 @@ func TestWhenALeaseIsExpired(t *testing.T) {
 	}
 }
 
-// TestAnEndlessLeaseIsCheckedAgain: a leader of etcd 3.4 reports the longest duration for every lease until it has taken over their expiry.
+// TestAnEndlessLeaseIsCheckedAgain: a new leader of etcd may report the longest duration for every lease until it has taken over their expiry.
 func TestAnEndlessLeaseIsCheckedAgain(t *testing.T) {
 	const ttl = time.Hour
 	s := newServer(t)
