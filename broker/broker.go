@@ -102,7 +102,7 @@ func (b *Broker) start(ctx context.Context) error {
 		c.Meta = meta.NewMemory(nil, 0)
 	}
 	b.groups.transient, b.groups.node, b.groups.forwarders = c.TransientGroups, c.Node, map[uint64]*forward.Forwarder{}
-	b.groups.cluster = c.Cluster
+	b.groups.cluster, b.groups.complete = c.Cluster, make(chan struct{})
 	b.groups.copies = copies.New(c.Node, c.Cluster.member(), c.places())
 	b.groups.open.Store(&map[uint64]*group.Group{})
 	var others topology.Others

@@ -113,7 +113,6 @@ func choose(ids []uint64, number uint64, fits func(uint64) bool) (id uint64, ok 
 func (g *groups) begin(o openParams) error {
 	g.start = o
 	g.copies.Groups, g.copies.Logger = g, o.logger
-	g.complete = make(chan struct{})
 	defer close(g.complete)
 	for i := range g.transient {
 		if err := g.Open(g.transientID(i), []uint64{g.node}); err != nil {

@@ -57,6 +57,8 @@ type Env struct {
 	Clock   func() int64           // milliseconds since the epoch
 	Keys    *sealing.Keys          // of encrypted vhosts; nil: there are none
 	Logger  zerolog.Logger
+	// Ready is closed when the groups have started; nil: they have. An earlier message would make a group count its downtime against all timers.
+	Ready <-chan struct{}
 }
 
 // Announcer publishes the broker's events, log lines and traces. A nil Announcer does nothing.
@@ -221,6 +223,13 @@ func (a *Announcer) offer(one announcement) {
 
 func (a *Announcer) run() {
 	defer close(a.done)
+	if a.Ready != nil {
+		select {
+		case <-a.Ready:
+		case <-a.ctx.Done():
+			return
+		}
+	}
 	for {
 		select {
 		case one := <-a.pending:

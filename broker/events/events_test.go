@@ -3,6 +3,7 @@ package events
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/topology"
@@ -22,4 +23,17 @@ func TestVHostsThatAreGoneKeepNoCatalog(t *testing.T) {
 	if len(a.publishers) != 1 {
 		t.Errorf("%d vhosts have publishers", len(a.publishers))
 	}
+}
+
+// TestAnnouncementsWaitForTheGroups: one that came before a group's first entry would expire its classic queues for the downtime.
+func TestAnnouncementsWaitForTheGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &Announcer{Env: Env{Ready: make(chan struct{})}, ctx: t.Context(), pending: make(chan announcement, 1), done: make(chan struct{})}
+		a.pending <- announcement{}
+		go a.run()
+		synctest.Wait()
+		if len(a.pending) == 0 {
+			t.Error("it was published")
+		}
+	})
 }
