@@ -56,7 +56,9 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 	if configures {
 		g.addConfigured(catalog, &b)
 	}
-	g.proposeOwn(&b)
+	if g.hasLed { // a sole voter accepts proposals during its replay, but reconcile's entry has to be the first after the downtime
+		g.proposeOwn(&b)
+	}
 }
 
 // mayConfigure reports whether a Catalog is no older than those that earlier leaders have configured by.
@@ -91,6 +93,7 @@ func (g *Group) proposeOwn(b *queue.Batch) {
 func (g *Group) reconcile() {
 	g.following.Lock()
 	defer g.following.Unlock()
+	g.hasLed = true
 	c := g.hooks.Catalog()
 	if c == nil {
 		return

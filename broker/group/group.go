@@ -73,6 +73,7 @@ type Group struct {
 	asking              []func(*queue.Set) // calls to Ask that wait until current is set
 	configured          atomic.Int64       // queue.Set.Configured when it became leader; 0 while it does not lead
 	following           sync.Mutex         // orders the commands that are made from the Catalog: see follow.go
+	hasLed              bool               // reconcile has run in this life; guarded by following
 	verifying           verifying
 	awaitsFirstDelivery bool // it had messages when it became leader, and none has been delivered since
 	effects             []queue.Effect

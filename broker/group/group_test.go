@@ -110,6 +110,7 @@ func newWorld(t *testing.T, change ...func(*Hooks)) *world {
 	w.group, err = Open(1, w.host, []uint64{1}, w.inboxes, hooks, zerolog.Nop())
 	w.must(err)
 	t.Cleanup(func() { w.must(w.group.Close()) })
+	w.onMachine(func(*queue.Set) {}) // it leads
 	return w
 }
 
