@@ -46,7 +46,7 @@ type reader struct {
 	ack       protocol.BasicAck
 	nack      protocol.BasicNack
 	turn      uint64 // version of the principal's rights that the publisher has cached
-	expiry    *time.Timer
+	expiry    *countdown
 	looked    bool // the Catalog's freshness was checked in this burst
 	outdated  bool // that check failed
 	reject    protocol.BasicReject

@@ -30,7 +30,7 @@ func (r *reader) refreshRights() {
 func (r *reader) expireLogin() {
 	r.stopExpiry()
 	if end := r.principal.Expires(); !end.IsZero() {
-		r.expiry = time.AfterFunc(time.Until(end), func() {
+		r.expiry = startCountdown(func() time.Duration { return time.Until(end) }, func() {
 			r.logger.Warn().Str("user", r.principal.Name()).Msg("the connection is closed: its token has expired")
 			r.Close(protocol.Errorf(protocol.CodeConnectionForced, "credential expired"))
 		})
@@ -39,7 +39,7 @@ func (r *reader) expireLogin() {
 
 func (r *reader) stopExpiry() {
 	if r.expiry != nil {
-		r.expiry.Stop()
+		r.expiry.stop()
 	}
 }
 
