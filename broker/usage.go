@@ -171,7 +171,8 @@ func (a *accountant) file(ctx context.Context, g *group.Group, hours []queue.Hou
 	if err := g.Propose(oplog.Batch{Data: queue.Encode(&filed)}); err != nil {
 		return err
 	}
-	return a.ledger.Drop(ctx, g.ID, (a.config.Clock()-a.config.Usage.Keep.Milliseconds())/queue.HourMs)
+	now := min(a.config.Clock(), (filed.Hour+1)*queue.HourMs) // this node's clock may be far ahead of the log
+	return a.ledger.Drop(ctx, g.ID, (now-a.config.Usage.Keep.Milliseconds())/queue.HourMs)
 }
 
 // bill submits this node's counts to a group, as a session of its own, so that they are counted once even if the leader changes. A group

@@ -271,3 +271,22 @@ func TestTheBillWaitsForNoRevisionOfAnotherStore(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestAClockThatIsAheadDropsNoHours when the hour before the jump is filed.
+func TestAClockThatIsAheadDropsNoHours(t *testing.T) {
+	p := startPayer(t, func(c *broker.Config) { c.Groups = 1 })
+	p.Account()
+	c := connect(t, p.Broker)
+	c.confirming(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true})
+	for i := range 2 {
+		c.publish(1, message{key: "q"})
+		wantAcked(t, c.confirms(1, uint64(i+1), 1))
+		p.Account()
+		p.now.Store(noon.AddDate(10, 0, 0).UnixMilli())
+	}
+	p.Account()
+	if got := p.bill("from=2026-12-01&to=2026-12-02"); !strings.HasSuffix(got, ": 1 0; ") {
+		t.Errorf("the bill is %q", got)
+	}
+}
