@@ -163,8 +163,8 @@ const (
 	backlogLeast  = 1 << 20
 )
 
-// validate fills in defaults and rejects invalid values.
-func (c *Cluster) validate() error {
+// Validate fills in defaults and rejects invalid values.
+func (c *Cluster) Validate() error {
 	setIfZero(&c.Patience, link.DefaultPatience)
 	setIfZero(&c.Backlog, attach.DefaultBacklog)
 	if c.Patience < patienceLeast {

@@ -237,7 +237,7 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("frame_max is %d, the least is %d", c.Session.FrameMax, protocol.FrameMinSize)
 	}
 	if c.Cluster != nil {
-		if err := c.Cluster.validate(); err != nil {
+		if err := c.Cluster.Validate(); err != nil {
 			return err
 		}
 	}

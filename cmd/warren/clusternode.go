@@ -31,7 +31,8 @@ const joinTime = 2 * time.Minute
 // openCluster makes the broker a node of a cluster.
 func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog.Options, config *broker.Config) error {
 	config.NoClients = s.values.Text("role") == "backend"
-	if err := cmp.Or(s.tryListeners(config), tryReadyFile(s.values.Text("ready_file"))); err != nil {
+	bounds := broker.Cluster{Patience: s.values.Duration("cluster_patience"), Backlog: backlogBytes(s.values)}
+	if err := cmp.Or(bounds.Validate(), s.tryListeners(config), tryReadyFile(s.values.Text("ready_file"))); err != nil {
 		return err
 	}
 	cookie, err := goodCookie(s.values)
@@ -78,7 +79,7 @@ func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog
 		s.closeAll = append(s.closeAll, inBackground(signing.followEtcd))
 	}
 	node.Configure(config)
-	config.Cluster.Patience, config.Cluster.Backlog = s.values.Duration("cluster_patience"), backlogBytes(s.values)
+	config.Cluster.Patience, config.Cluster.Backlog = bounds.Patience, bounds.Backlog
 	config.Cluster.LeaderLocator = cmp.Or(s.values.Text("queue_leader_locator"), s.values.Text("queue_master_locator"))
 	s.logger.Info().Uint64("node", node.Self.ID).Str("address", node.Self.Address).Msg("joined the cluster")
 	s.cluster, s.logs = node, node.Host()

@@ -73,6 +73,8 @@ func TestWrongSettingsOfANewNodeTakeNoVote(t *testing.T) {
 		"the address for nodes": func(c *trio) []string { return []string{"--listen", c.ports[portsOfNode+1]} },
 		"the address of etcd":   func(c *trio) []string { return []string{"--listen", c.ports[portsOfNode+2]} },
 		"a ready file":          func(c *trio) []string { return []string{"--ready-file", filepath.Join(c.dir, "none", "ready")} },
+		"too small a backlog":   func(*trio) []string { return []string{"--cluster-backlog", "1MB"} },
+		"too little patience":   func(*trio) []string { return []string{"--cluster-patience", "2s"} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 2)}
