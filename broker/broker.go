@@ -208,6 +208,9 @@ func (b *Broker) watch(memory, disk uint64) {
 	if log, can := c.Log.(interface{ FreeSpace() }); can {
 		monitor.FreeDisk = log.FreeSpace
 	}
+	if log, can := c.Log.(interface{ FreeMemory() }); can {
+		monitor.FreeMemory = log.FreeMemory
+	}
 	if disk > 0 {
 		monitor.DiskLimit = max(disk, c.DiskReserve)
 	}

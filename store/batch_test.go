@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"testing"
+	"weak"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -46,5 +48,24 @@ func TestValuesOutliveTheMemoryOfTheirBatch(t *testing.T) {
 			}
 		}
 		must(t, in.Close())
+	}
+}
+
+// TestAnIdleStoreReleasesLargeBatches when memory is short, wherever they are in Pebble's queue.
+func TestAnIdleStoreReleasesLargeBatches(t *testing.T) {
+	const memTable = 1 << 20
+	s, err := Open(t.TempDir(), Options{MemTableBytes: memTable})
+	must(t, err)
+	defer func() { must(t, s.Close()) }()
+	for range 4 {
+		b := s.DB.NewBatch()
+		must(t, b.Set([]byte("x"), make([]byte, 2*memTable), nil))
+		memory := weak.Make(&b.Repr()[0])
+		s.CommitAndWait(b)
+		until(t, "the batch is released", func() bool {
+			s.FreeMemory()
+			runtime.GC()
+			return memory.Value() == nil
+		})
 	}
 }

@@ -26,6 +26,8 @@ type reclaimer struct {
 	tidy     atomic.Bool   // nothing was removed since FreeSpace
 	urgent   atomic.Bool   // the request comes from FreeSpace
 	room     uint64        // bytes that copying must leave free on the disk
+	large    uint64        // size from which Pebble may take over the memory of a batch
+	pinned   atomic.Int64  // flushes until it refers to no such batch
 	asked    *logFile      // the last log for which a flush was requested; owner: Store.sync
 	tried    time.Time     // last compaction despite damage; owner: Store.reclaim
 	ctx      context.Context
@@ -39,11 +41,14 @@ const (
 	reclaimLeast = 32 << 20
 	// stuckPause is the pause between compactions once one has met damage, which is most likely still there.
 	stuckPause = time.Minute
+	// pinnedFlushes is how many flushes a large batch can outlast: Pebble reslices its queue of memtables without clearing the flushed ones.
+	pinnedFlushes = 8
 )
 
 // newReclaimer reserves space for a new log, a flushed memtable, and a rewritten blob file.
 func newReclaimer(memTableBytes uint64) *reclaimer {
-	r := &reclaimer{requests: make(chan struct{}, 1), flush: make(chan struct{}, 1), room: 2*memTableBytes + fileBytes}
+	r := &reclaimer{requests: make(chan struct{}, 1), flush: make(chan struct{}, 1), room: 2*memTableBytes + fileBytes, large: memTableBytes / 4}
+	r.pinned.Store(pinnedFlushes) // for batches replayed from the log
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -60,6 +65,30 @@ func (s *Store) FreeSpace() {
 	if r := s.reclaimer; s.mayCompact(s.free()) && !r.tidy.Swap(true) {
 		r.urgent.Store(true)
 		r.request()
+	}
+}
+
+// FreeMemory makes Pebble release large batches, which only further writes would displace. Call it repeatedly while memory is short. It does not block.
+func (s *Store) FreeMemory() {
+	if r := s.reclaimer; r.pinned.Load() > 0 && s.Stuck() == nil && s.Spare() > 0 && r.requestFlush() {
+		r.pinned.Add(-1)
+	}
+}
+
+// noteBatch records a batch that is about to be applied.
+func (r *reclaimer) noteBatch(b *pebble.Batch) {
+	if uint64(b.Len()) >= r.large {
+		r.pinned.Store(pinnedFlushes)
+	}
+}
+
+// requestFlush requests a flush. It returns false if one is already pending.
+func (r *reclaimer) requestFlush() bool {
+	select {
+	case r.flush <- struct{}{}:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -124,10 +153,7 @@ func (s *Store) flushIfDue() {
 		return
 	}
 	r.asked = log
-	select {
-	case r.flush <- struct{}{}:
-	default: // a flush is already pending
-	}
+	r.requestFlush()
 }
 
 // reclaim serves flush and compaction requests until the store is closed.

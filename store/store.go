@@ -223,6 +223,7 @@ func (s *Store) Commit(b *pebble.Batch, done func()) {
 	}
 	s.commits.Add(1)
 	s.stall.begin()
+	s.reclaimer.noteBatch(b)
 	file, written := s.newest.Load(), b.Repr()
 	if err := s.DB.ApplyNoSyncWait(b, pebble.Sync); err != nil {
 		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
@@ -249,6 +250,7 @@ func (s *Store) AfterCommits(done func()) {
 
 // CommitLazily applies a batch without a sync. It reaches the disk with the next synced batch.
 func (s *Store) CommitLazily(b *pebble.Batch) {
+	s.reclaimer.noteBatch(b)
 	if err := s.DB.Apply(b, pebble.NoSync); err != nil {
 		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
 	}

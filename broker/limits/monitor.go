@@ -18,6 +18,8 @@ type Monitor struct {
 	Relieve func()
 	// Spare returns the most bytes that Relieve could free. Relieve is slow, and is skipped if that would not be enough. Nil: it is never skipped.
 	Spare func() uint64
+	// FreeMemory drops data that can be read from the disk again. It is called at each check while the alarm is raised. May be nil.
+	FreeMemory func()
 	// DiskFree returns the bytes free on the data directory's disk. Below DiskLimit the alarm is raised; 0: no limit.
 	DiskFree  func() (uint64, error)
 	DiskLimit uint64
@@ -80,6 +82,9 @@ func (m *Monitor) Check() {
 			used, err = m.Memory()
 		}
 		m.setAlarm(Memory, err, used > m.MemoryLimit, used, m.MemoryLimit)
+		if m.FreeMemory != nil && used > m.MemoryLimit {
+			m.FreeMemory()
+		}
 	}
 	m.checkDisk()
 	if m.FreeDisk != nil && m.Alarms.Raised(Disk) {

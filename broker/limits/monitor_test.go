@@ -97,6 +97,21 @@ func TestMemoryIsWatchedWhileTheDiskFillsUp(t *testing.T) {
 	}
 }
 
+// TestMemoryIsAskedBackWhileItsAlarmIsRaised, and only then.
+func TestMemoryIsAskedBackWhileItsAlarmIsRaised(t *testing.T) {
+	used := uint64(115)
+	m := &Monitor{
+		Alarms: &Alarms{}, MemoryLimit: 100, Logger: zerolog.Nop(), Memory: func() (uint64, error) { return used, nil },
+		FreeMemory: func() { used -= 10 },
+	}
+	for range 5 {
+		m.Check()
+	}
+	if m.Alarms.Raised(Memory) || used != 95 {
+		t.Errorf("%d bytes are used, and raised is %v", used, m.Alarms.Raised(Memory))
+	}
+}
+
 // TestSpaceIsAskedBackWhileTheDiskAlarmIsRaised, and only then.
 func TestSpaceIsAskedBackWhileTheDiskAlarmIsRaised(t *testing.T) {
 	free := uint64(85)

@@ -46,7 +46,12 @@ func (c *cache) add(key cacheKey, b oplog.Bytes) {
 	c.held.Remove(key)
 	c.bytes += b.Size()
 	c.held.Add(key, b)
-	for most := c.share(); int64(c.bytes) > most && c.held.Len() > 1; {
+	c.trim(1)
+}
+
+// trim evicts the oldest entries while the cache exceeds its share, but keeps at least this many.
+func (c *cache) trim(least int) {
+	for most := c.share(); int64(c.bytes) > most && c.held.Len() > least; {
 		c.held.RemoveOldest()
 	}
 }

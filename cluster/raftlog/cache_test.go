@@ -77,3 +77,24 @@ func TestAnExcerptIsRenewedWithItsEntry(t *testing.T) {
 		t.Errorf("it still has %c", got)
 	}
 }
+
+// TestAnIdleGroupReleasesItsLargeEntry when memory is short, and reads it from the disk afterwards.
+func TestAnIdleGroupReleasesItsLargeEntry(t *testing.T) {
+	n := start(t, vfs.NewMem(), Options{CacheBytes: largeEntry / 4})
+	defer n.stop()
+	m := n.notes(1)
+	propose(t, m.log, 1, 1, strings.Repeat("a", largeEntry))
+	m.wait(1)
+	n.host.FreeMemory()
+	of, held := m.log.(*member), make(chan int, 2)
+	on(t, m.log, func() { held <- of.applier.cache.bytes })
+	of.worker.call(func() { held <- of.log.bytes })
+	if cached, recent := <-held, <-held; cached+recent > 0 {
+		t.Errorf("%d bytes are cached, and %d kept for raft", cached, recent)
+	}
+	propose(t, m.log, 1, 2, "small")
+	m.wait(2)
+	if letter := m.letterAt(t, 7); letter != 'a' {
+		t.Errorf("the entry has %q", letter)
+	}
+}

@@ -102,6 +102,21 @@ func (h *Host) FreeSpace() {
 	h.Store.FreeSpace()
 }
 
+// FreeMemory makes all groups drop the entries that exceed their bounds. A group keeps its newest entry, however large, until the next one,
+// which may never come while publishers are blocked. Call it repeatedly while memory is short. It does not block.
+func (h *Host) FreeMemory() {
+	h.mu.Lock()
+	members := slices.Collect(maps.Values(h.open))
+	h.mu.Unlock()
+	for _, m := range members {
+		_ = m.Do(func() { // fails only if it is being closed
+			m.applier.cache.trim(0)
+			m.worker.call(func() { m.log.trim(0) })
+		})
+	}
+	h.Store.FreeMemory()
+}
+
 // freeSpace compacts if that frees more than the snapshot takes.
 func (a *applier) freeSpace() {
 	dead := a.segments.Dead()

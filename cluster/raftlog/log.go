@@ -164,8 +164,13 @@ func (l *raftLog) append(list []*raftpb.Entry) {
 	}
 	end := list[len(list)-1]
 	l.last, l.lastTerm = end.GetIndex(), end.GetTerm()
+	l.trim(1)
+}
+
+// trim drops the oldest entries from memory while they exceed their bounds, but keeps at least this many.
+func (l *raftLog) trim(least int) {
 	drop := 0
-	for (l.bytes > recentBytes || len(l.recent)-drop > recentEntries) && drop < len(l.recent)-1 && l.recent[drop].GetIndex() <= l.handed {
+	for (l.bytes > recentBytes || len(l.recent)-drop > recentEntries) && drop < len(l.recent)-least && l.recent[drop].GetIndex() <= l.handed {
 		l.bytes -= len(l.recent[drop].GetData())
 		drop++
 	}
