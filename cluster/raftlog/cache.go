@@ -1,8 +1,10 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 
+	"github.com/cockroachdb/pebble/v2"
 	lru "github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/warrenmq/warren/store/oplog"
@@ -103,6 +105,10 @@ func (c *cache) forgetDead(needs func(index uint64) bool) {
 	}
 }
 
+// errLeftOut is returned, wrapped, for live bytes that an intact store does not have. The group stems from one copy that lacked them: a
+// partial backup, a damaged sole voter, or a recovered copy that was still catching up. So no other member has them either.
+var errLeftOut = fmt.Errorf("%w: it stems from a copy that lacked some messages", oplog.ErrDamaged)
+
 // read returns a span of an entry, from the disk if need be.
 func (a *applier) read(s oplog.Span) ([]byte, error) {
 	if data, ok := a.cache.read(s); ok {
@@ -112,6 +118,9 @@ func (a *applier) read(s oplog.Span) ([]byte, error) {
 	a.reads.mark()
 	b, err := a.entries.Bytes(s.Index)
 	a.reads.mark()
+	if errors.Is(err, pebble.ErrNotFound) {
+		err = fmt.Errorf("%w: group %d, entry %d", errLeftOut, a.member.group, s.Index)
+	}
 	if err != nil {
 		a.member.damaged(err)
 		return nil, damage(err)
@@ -119,7 +128,7 @@ func (a *applier) read(s oplog.Span) ([]byte, error) {
 	a.cache.addRead(s, b)
 	data, err := b.Read(s.Offset, s.Length)
 	if err != nil {
-		return nil, fmt.Errorf("group %d, entry %d: %w", a.member.group, s.Index, err)
+		return nil, fmt.Errorf("%w: group %d, entry %d: %w", errLeftOut, a.member.group, s.Index, err)
 	}
 	return data, nil
 }

@@ -68,7 +68,7 @@ func TestAnExcerptIsRenewedWithItsEntry(t *testing.T) {
 	m := withLargeEntry(t)
 	m.letterAt(t, 0)
 	on(t, m.log, func() {
-		err := m.log.(*member).applier.renewAll(m.spans[0].Index, m.spans[0].Index, func(data []byte) bool { clear(data); return true })
+		err := m.log.(*member).applier.renewAll(m.spans[0].Index, m.spans[0].Index, &renewal{change: func(data []byte) bool { clear(data); return true }})
 		if err != nil {
 			t.Error(err)
 		}

@@ -156,8 +156,10 @@ func (m *member) damaged(err error) {
 	if err = damage(err); !errors.Is(err, oplog.ErrDamaged) {
 		return
 	}
-	view := m.view.Load()
-	alone := view != nil && len(view.Voters) == 1 && view.Voters[0] == m.host.Node
+	alone := m.votesAlone()
+	if !alone && errors.Is(err, errLeftOut) { // each member in turn would refuse, and none would be left to lead
+		return
+	}
 	m.mu.Lock()
 	first := m.refuses == nil
 	switch {
@@ -176,6 +178,12 @@ func (m *member) damaged(err error) {
 	case first:
 		m.logger.Error().Err(err).Msg("the group refuses: what is stored of it is damaged")
 	}
+}
+
+// votesAlone reports whether this member is the only voter. From any goroutine.
+func (m *member) votesAlone() bool {
+	view := m.view.Load()
+	return view != nil && len(view.Voters) == 1 && view.Voters[0] == m.host.Node
 }
 
 // damage wraps an entries.ErrDamaged in oplog.ErrDamaged, as the oplog contract requires.

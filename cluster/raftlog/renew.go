@@ -1,8 +1,11 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
@@ -16,6 +19,7 @@ type renewal struct {
 	last     uint64            // index of the last entry to visit
 	change   func([]byte) bool
 	done     func(error)
+	skipped  error // why the first unreadable entry was skipped
 }
 
 const (
@@ -45,7 +49,7 @@ func (a *applier) renew(r *renewal) {
 		r.done(errRenewal)
 		return
 	case len(r.segments) == 0:
-		r.done(nil)
+		r.done(r.skipped)
 		return
 	}
 	began := time.Now()
@@ -56,7 +60,7 @@ func (a *applier) renew(r *renewal) {
 	}
 	round := r.segments[:n]
 	r.segments = r.segments[n:]
-	if err := a.renewAll(round[0].First, min(round[n-1].Last, r.last), r.change); err != nil {
+	if err := a.renewAll(round[0].First, min(round[n-1].Last, r.last), r); err != nil {
 		r.done(err)
 		return
 	}
@@ -67,13 +71,17 @@ func (a *applier) renew(r *renewal) {
 	})
 }
 
-// renewAll rewrites the live bytes of the entries from..to.
-func (a *applier) renewAll(from, to uint64, change func([]byte) bool) error {
+// renewAll rewrites the live bytes of the entries from..to, except for unreadable ones.
+func (a *applier) renewAll(from, to uint64, r *renewal) error {
 	live := map[uint64][]oplog.Span{}
 	a.machine.Live(from, to+1, func(s oplog.Span) { live[s.Index] = append(live[s.Index], s) })
 	b := a.entries.NewBatch()
 	for index, spans := range live {
-		if _, err := a.entries.RenewTo(b, index, spans, change); err != nil {
+		switch _, err := a.entries.RenewTo(b, index, spans, r.change); {
+		case err == nil, errors.Is(err, pebble.ErrNotFound): // an absent entry has nothing to rewrite
+		case errors.Is(err, entries.ErrDamaged), errors.Is(err, oplog.ErrGone):
+			r.skipped = cmp.Or(r.skipped, err)
+		default:
 			return errors.Join(err, b.Close())
 		}
 	}

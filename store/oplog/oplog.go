@@ -91,7 +91,8 @@ type Log interface {
 	// group with other members, nothing is accepted until the machine is notified through Lead, so that the machine can propose first.
 	Propose(b Batch) error
 	// Read returns the bytes of a live span, or of several adjacent ones. Bytes that die during Apply can be read until that Apply returns.
-	// The bytes stay valid, and must not be modified. Only from the machine's goroutine.
+	// The bytes stay valid, and must not be modified. ErrDamaged from a log that keeps serving means that no member has them; together with
+	// ErrGone, a part of the span may still be there. Only from the machine's goroutine.
 	Read(s Span) ([]byte, error)
 	// Near is Read restricted to memory; ok reports whether the bytes were there. Only from the machine's goroutine.
 	Near(s Span) (data []byte, ok bool)
