@@ -3,6 +3,7 @@ package group
 import (
 	"bytes"
 	"container/heap"
+	"errors"
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/queue/runs"
@@ -159,17 +160,21 @@ func (g *Group) fetch() {
 		if !g.outgo.room(l.of.to, g) {
 			break // until the next round
 		}
-		e := &l.front
-		data, err := g.log.Read(records(e))
+		e := l.front
+		data, err := g.log.Read(records(&e))
+		if e.Count > 1 && errors.Is(err, oplog.ErrGone) { // a packed entry may still have some of them
+			e.Count = 1
+			data, err = g.log.Read(records(&e))
+		}
 		if err != nil {
-			g.unreadable(e, err)
+			g.unreadable(&e, err)
 		} else {
-			g.outgo.add(Event{Effect: *e, Group: g.ID, Data: bytesOf(data)})
+			g.outgo.add(Event{Effect: e, Group: g.ID, Data: bytesOf(data)})
 			size += len(data)
 			g.delivered()
 		}
-		g.unpin(e)
-		g.advance(l)
+		g.unpin(&e)
+		g.advance(l, e.Count)
 	}
 	g.outgo.send(g.inboxes)
 	g.fetchSoon()
@@ -183,8 +188,17 @@ func bytesOf(data []byte) []byte {
 	return data
 }
 
-// advance moves the line on top of the heap past its front. It sends the events without a payload, up to the next one that has one.
-func (g *Group) advance(l *line) {
+// advance moves the line on top of the heap past n messages of its front. After the last of them, it sends the events without a payload,
+// up to the next one that has one.
+func (g *Group) advance(l *line, n uint32) {
+	if e := &l.front; n < e.Count {
+		e.Number, e.Count, e.Offset = e.Number+uint64(n), e.Count-n, e.Offset+n*e.Stride
+		if e.Stream {
+			e.Ready += uint64(n)
+		}
+		heap.Fix(&g.backlog.lines, 0)
+		return
+	}
 	for !l.rest.empty() {
 		l.front = l.rest.pop()
 		if hasPayload(l.front.Kind) {

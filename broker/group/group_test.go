@@ -24,10 +24,11 @@ import (
 type host struct {
 	oplog.DirectHost
 	machine oplog.Machine
-	cold    atomic.Bool // what was written has left the memory
-	lost    atomic.Bool // and the disk
-	deposed atomic.Bool // another member leads, and this one does not know: nothing is committed
-	reading func()      // is called for each read from the disk; nil: nothing is
+	cold    atomic.Bool   // what was written has left the memory
+	lost    atomic.Bool   // and the disk
+	deposed atomic.Bool   // another member leads, and this one does not know: nothing is committed
+	hole    atomic.Uint32 // the offset of a byte that was packed away; 0: none was
+	reading func()        // is called for each read from the disk; nil: nothing is
 }
 
 func (h *host) Open(group uint64, members []uint64, m oplog.Machine) (oplog.Log, error) {
@@ -51,6 +52,9 @@ func (l *coldLog) Propose(b oplog.Batch) error {
 func (l *coldLog) Read(s oplog.Span) ([]byte, error) {
 	if l.host.lost.Load() {
 		return nil, fmt.Errorf("%w: a test says so", oplog.ErrDamaged)
+	}
+	if at := l.host.hole.Load(); at != 0 && s.Offset <= at && at < s.Offset+s.Length {
+		return nil, fmt.Errorf("%w: %w", oplog.ErrDamaged, oplog.ErrGone)
 	}
 	if l.host.reading != nil {
 		l.host.reading()

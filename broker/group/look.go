@@ -136,11 +136,14 @@ func (v *View) Each(visit func(m *queue.Stretch, record []byte, timeMs int64, fa
 		if one.records == nil {
 			one.records, one.timeMs, failed = v.read(one.span())
 		}
+		singly := one.Count > 1 && errors.Is(failed, oplog.ErrGone) // a packed entry may still have some of them
 		for at := uint32(0); one.Count > 0; one.Skip(1) {
 			m := one.Stretch
 			m.Count = 1
 			var record []byte
-			if failed == nil {
+			if singly {
+				record, one.timeMs, failed = v.read((&Viewed{Stretch: m}).span())
+			} else if failed == nil {
 				record = one.records[at:][:one.Stride-runs.RecordGap]
 			}
 			if !visit(&m, record, one.timeMs, failed) {

@@ -6,8 +6,10 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/format"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // unfinished is an upgrade that is not finalised.
@@ -131,6 +133,33 @@ func TestAConsumerGoesOnBehindWhatIsDamaged(t *testing.T) {
 			t.Errorf("%+v", c)
 		}
 	})
+}
+
+// TestAMessageThatWasPackedAwayCostsNoOther, though its neighbours are read together with it.
+func TestAMessageThatWasPackedAwayCostsNoOther(t *testing.T) {
+	w := newWorld(t)
+	w.propose(&queue.Declare{Queue: 6, VHost: "/", Name: "q", Config: queue.DefaultConfig()})
+	w.publish(0, 6, "a", "b", "c")
+	w.host.cold.Store(true)
+	var readable []bool
+	w.onMachine(func(s *queue.Set) {
+		v := w.group.Look(s, 6, runs.Place{}, 10)
+		w.host.hole.Store(v.List[0].Offset + v.List[0].Stride)
+		v.aside = func(at oplog.Span) ([]byte, int64, error) {
+			data, err := w.group.Read(at)
+			return data, 0, err
+		}
+		v.Each(func(_ *queue.Stretch, _ []byte, _ int64, failed error) bool {
+			readable = append(readable, failed == nil)
+			return true
+		})
+	})
+	if fmt.Sprint(readable) != "[true false true]" {
+		t.Errorf("a browser can read: %v", readable)
+	}
+	w.propose(&queue.Attach{Queue: 6, Consumer: 1, Request: 1, Channel: 1, Window: 1 << 20})
+	w.onMachine(func(*queue.Set) {}) // behind this they are read
+	w.want("answer to 1", fmt.Sprintf("%v 1 of a to 1", queue.Deliver), fmt.Sprintf("%v 3 of c to 1", queue.Deliver))
 }
 
 // TestWhatIsDamagedTakesNoRoom of a consumer, which would get nothing more once its window was full of that.

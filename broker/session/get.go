@@ -100,7 +100,7 @@ func (w *writer) received(o *writerChannel, c *consumer, e *group.Event, since t
 		time.AfterFunc(letterPause, func() { w.box.order(again) })
 		return
 	}
-	if w.retryUnknownQueue(o, c.queue, e, since, again) {
+	if w.retryUnknownQueue(o, c.queue, e, since, again) || w.skipDropped(o, c, e) {
 		return
 	}
 	if c.mayGoAhead && (empty || e.Kind == queue.Got) {
@@ -114,6 +114,21 @@ func (w *writer) received(o *writerChannel, c *consumer, e *group.Event, since t
 	default:
 		w.answerGet(o, c, e)
 	}
+}
+
+// skipDropped starts a basic.get anew if its message was damaged and dropped, and reports whether it did. Closing the channel instead would
+// count against the delivery limit of the intact messages that the client holds.
+func (w *writer) skipDropped(o *writerChannel, c *consumer, e *group.Event) bool {
+	if e.Outcome != queue.Unavailable || e.Count == 0 || o.closed || w.torn {
+		return false
+	}
+	q := w.env.Editor.Catalog().QueueByID(c.queue)
+	if q == nil {
+		return false
+	}
+	delete(w.consumers, c.id)
+	w.get(o.channel, q, c.noAck)
+	return true
 }
 
 // answerGetLater replies after the channel's earlier replies. The message gets its delivery tag only then: deliveries overtake it

@@ -281,6 +281,32 @@ func TestOneDamagedMessage(t *testing.T) {
 	run(t, dir, "--data-dir", "data").stop()
 }
 
+// TestAGetGoesPastADamagedMessage, with and without acknowledgements, and its channel stays open.
+func TestAGetGoesPastADamagedMessage(t *testing.T) {
+	dir := t.TempDir()
+	p := run(t, dir, "--data-dir", "data")
+	ch := p.channel()
+	if _, err := ch.QueueDeclare("q", true, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	bodies := []string{"first spoilt", "second spoilt", "third spoilt"}
+	for _, body := range []string{bodies[0], "a", bodies[1], "b", bodies[2]} {
+		publish(t, ch, "q", body)
+	}
+	p.stop()
+	for _, body := range bodies {
+		damageEntry(t, filepath.Join(dir, "data"), body)
+	}
+	p = run(t, dir, "--data-dir", "data")
+	ch = p.channel()
+	for _, want := range []string{"a", "b", ""} {
+		if m, _, err := ch.Get("q", want == "b"); err != nil || string(m.Body) != want {
+			t.Fatalf("got %q, want %q: %v", m.Body, want, err)
+		}
+	}
+	p.stop()
+}
+
 // damageEntry spoils the entry of a log that has a text.
 func damageEntry(t *testing.T, dir, text string) {
 	t.Helper()
