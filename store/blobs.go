@@ -46,6 +46,13 @@ func (b *blobs) findMissing(fs vfs.FS, dir string, known manifestState) error {
 	return nil
 }
 
+// reportMissing reports the missing files without waiting for a read. A follower reads no messages, and would count as a good copy.
+func (d *disk) reportMissing() {
+	for _, name := range d.blobs.missing {
+		_ = d.blobs.damage(d.PathJoin(d.dir, name), "it is missing")
+	}
+}
+
 func (b *blobs) damage(name, what string, values ...any) error {
 	b.damaged.Store(true)
 	err := fmt.Errorf("%w: file %s: "+what, append([]any{ErrDamaged, name}, values...)...)

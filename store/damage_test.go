@@ -223,6 +223,28 @@ func TestAFlippedByteInATableIsFound(t *testing.T) {
 	}
 }
 
+// TestAMissingBlobFileIsReportedAtTheStart, though nobody reads it.
+func TestAMissingBlobFileIsReportedAtTheStart(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	s := openAt(t, fs)
+	s.set(t, "x", strings.Repeat("x", 3000))
+	must(t, s.DB.Flush())
+	must(t, s.DB.Compact(t.Context(), []byte("a"), []byte("z"), false))
+	must(t, s.Close())
+	for _, missing := range []bool{false, true} {
+		if missing {
+			must(t, fs.Remove(filesOf(t, fs, ".blob")[0]))
+		}
+		var reported atomic.Bool
+		s, err := Open("data", Options{FS: fs, Stuck: func(error) { reported.Store(true) }})
+		must(t, err)
+		if reported.Load() != missing {
+			t.Errorf("missing: %v, reported: %v", missing, reported.Load())
+		}
+		must(t, s.Close())
+	}
+}
+
 // TestDamageInALargeValueIsFoundAtOnce: a search for the bit that was flipped would take minutes.
 func TestDamageInALargeValueIsFoundAtOnce(t *testing.T) {
 	fs := vfs.NewCrashableMem()

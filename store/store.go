@@ -127,6 +127,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	s.reclaimer = newReclaimer(cmp.Or(o.MemTableBytes, defaultMemTable))
 	if !o.ReadOnly {
+		s.disk.reportMissing()
 		s.syncing.Go(s.sync)
 		s.reclaimer.done.Go(s.reclaim)
 		s.reclaimer.done.Go(s.pace)
