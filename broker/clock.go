@@ -8,8 +8,12 @@ import (
 
 // defaultClocks sets the clock that timers follow, and the one that dates dead letters and events. A program's own Clock is both.
 func (c *Config) defaultClocks() {
-	if c.Clock == nil {
-		c.Clock, c.systemClock = steadyClock(), func() int64 { return time.Now().UnixMilli() }
+	if c.Clock != nil {
+		return
+	}
+	c.Clock = steadyClock()
+	if c.SystemClock == nil {
+		c.SystemClock = func() int64 { return time.Now().UnixMilli() }
 	}
 }
 
@@ -22,23 +26,23 @@ func steadyClock() func() int64 {
 
 // systemTime returns the time that is told to clients.
 func (c *Config) systemTime() int64 {
-	if c.systemClock == nil {
+	if c.SystemClock == nil {
 		return c.Clock()
 	}
-	return c.systemClock()
+	return c.SystemClock()
 }
 
 // watchClock has the groups record their lag, once the system clock has jumped ahead or the machine was suspended.
 func (b *Broker) watchClock() {
 	c := &b.config
-	if c.systemClock == nil || c.Cluster != nil {
+	if c.SystemClock == nil || c.Cluster != nil {
 		return
 	}
 	jumped := false
 	for next := time.Tick(time.Second); b.await(next); {
-		if jumped = jumped || c.systemClock()-c.Clock() >= group.LagPrecisionMs; jumped {
+		if jumped = jumped || c.SystemClock()-c.Clock() >= group.LagPrecisionMs; jumped {
 			for _, g := range b.groups.listLed() {
-				g.NoteLag(c.systemClock)
+				g.NoteLag(c.SystemClock)
 			}
 		}
 	}

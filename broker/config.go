@@ -166,8 +166,9 @@ type Config struct {
 	Audit *audit.Log
 	// Clock returns Unix time in milliseconds. Default: the system time at start-up, advanced by the monotonic clock, so that setting the
 	// system clock expires nothing. A persistent Log should use the same clock: Validate sets it.
-	Clock       func() int64
-	systemClock func() int64 // nil unless Clock is the default
+	Clock func() int64
+	// SystemClock is a clock that may jump away from Clock. It dates dead letters and events. Default: Clock if that is set, else the system time.
+	SystemClock func() int64
 	// FirstSession is the first session number of this run. It must be higher than all session numbers of earlier runs with the same Log.
 	// Default: derived from Clock, which is safe if Log is not persistent or the clock is never set back.
 	FirstSession uint64

@@ -50,16 +50,3 @@ func (b *Broker) CountedExchanges() (n int) {
 
 // BeginStop takes the first step of Close: what waits in the background ends, and connections are still open.
 func (b *Broker) BeginStop() { b.stop() }
-
-// SetSystemClock stands in for the system's clock, beside a Clock that does not jump.
-func (c *Config) SetSystemClock(clock func() int64) { c.systemClock = clock }
-
-// Lags reports whether all groups have recorded this lag.
-func (b *Broker) Lags(ctx context.Context, ms int64) bool {
-	for _, g := range b.groups.listLed() {
-		if lag, err := group.Asked(ctx, g, (*queue.Set).Lag); err != nil || lag != ms {
-			return false
-		}
-	}
-	return true
-}

@@ -130,7 +130,7 @@ func (q *request) unfiled() ([]usage.GroupUsage, error) {
 	for _, id := range s.Usage.Groups() {
 		g, answers := newest[id]
 		if !answers {
-			return nil, unavailable("group %d does not say what was used: it has no leader, or its node does not answer", id)
+			return nil, unavailable("group %d does not say what was used: it has no leader, or its node does not answer or lacks usage.enabled", id)
 		}
 		all, filed = append(all, g), max(filed, g.Filed)
 	}

@@ -22,6 +22,7 @@ type timed struct {
 	t      *testing.T
 	dir    string
 	now    atomic.Int64
+	ahead  atomic.Int64 // by how much the system clock has jumped in this life
 	store  *store.Store
 	broker *broker.Broker
 	ch     *amqp.Channel
@@ -55,7 +56,7 @@ func (b *timed) start() {
 	b.must(err)
 	host := raftlog.NewHost(raftlog.Options{Node: 1, Store: opened, Clock: b.now.Load, Fatal: fatal, Logger: zerolog.Nop()})
 	b.broker, err = broker.Start(context.Background(), broker.Config{
-		Listen: "127.0.0.1:0", Log: host, Meta: metadata, Clock: b.now.Load, Fatal: fatal, FirstSession: first,
+		Listen: "127.0.0.1:0", Log: host, Meta: metadata, Clock: b.now.Load, Fatal: fatal, FirstSession: first, SystemClock: b.systemTime,
 	})
 	b.must(err)
 	b.stop = func() {
@@ -80,8 +81,32 @@ func (b *timed) restart(jump time.Duration) {
 	b.must(b.store.Checkpoint(left))
 	b.stop()
 	b.dir = left
-	b.now.Add(jump.Milliseconds())
+	b.now.Add(b.ahead.Swap(0) + jump.Milliseconds())
 	b.start()
+}
+
+func (b *timed) systemTime() int64 { return b.now.Load() + b.ahead.Load() }
+
+// jump sets the system clock forward, and waits until the streams of both groups find a new message by its time.
+func (b *timed) jump(d time.Duration) {
+	b.t.Helper()
+	b.ahead.Add(d.Milliseconds())
+	b.must(b.ch.Qos(1, 0, false))
+	for i := range 4 {
+		name := fmt.Sprint("since ", b.systemTime(), i)
+		b.declare(name, amqp.Table{"x-queue-type": "stream"})
+		b.publish("", name, amqp.Publishing{})
+		eventually(b.t, "a message is found by its time", func() (found bool) {
+			deliveries, err := b.ch.Consume(name, name, false, false, false, false, amqp.Table{"x-stream-offset": time.UnixMilli(b.systemTime())})
+			b.must(err)
+			b.must(b.ch.Cancel(name, false))
+			for m := range deliveries {
+				b.must(m.Ack(false))
+				found = true
+			}
+			return found
+		})
+	}
 }
 
 // pass lets time pass.
@@ -233,6 +258,29 @@ func TestAClockThatWasSetForward(t *testing.T) {
 	b.pass(59 * time.Minute)
 	b.early()
 	b.pass(2 * time.Minute)
+	b.pass(2 * time.Hour)
+	b.struck()
+}
+
+// TestAClockThatJumpedWhileTheBrokerRan expires nothing at the next start; a suspension looks the same. Real downtime counts.
+func TestAClockThatJumpedWhileTheBrokerRan(t *testing.T) {
+	b := startTimed(t)
+	b.jump(24 * time.Hour)
+	b.waiting()
+	for range 2 {
+		b.restart(59 * time.Minute)
+		b.early()
+		b.has("expires quorum", 0)
+	}
+	b.jump(time.Hour)
+	b.pass(3 * time.Minute)
+	b.has("dead", 8)
+	m, _, err := b.ch.Get("dead", false)
+	b.must(err)
+	if died := m.Headers["x-death"].([]any)[0].(amqp.Table)["time"].(time.Time); died.UnixMilli() != b.systemTime() {
+		t.Errorf("it died at %v, and the time is %v", died, time.UnixMilli(b.systemTime()))
+	}
+	b.must(m.Reject(true))
 	b.pass(2 * time.Hour)
 	b.struck()
 }
