@@ -25,7 +25,9 @@ func NewScan(r pebble.Reader, from, to []byte) *Scan {
 // ErrDamaged. With a key, that error concerns one value; without, any number of keys.
 func (s *Scan) Next() (key, value []byte, err error) {
 	if key, err = s.NextKey(); key != nil {
-		value, err = s.it.ValueAndErr()
+		if value, err = s.it.ValueAndErr(); err != nil {
+			s.SkipTo(append(bytes.Clone(key), 0)) // afterDamage would also skip damaged keys that follow, and not report them
+		}
 	}
 	return key, value, Explain(err)
 }
