@@ -106,7 +106,7 @@ func (c *cache) forgetDead(needs func(index uint64) bool) {
 }
 
 // errLeftOut is returned, wrapped, for live bytes that an intact store does not have. The group stems from one copy that lacked them: a
-// partial backup, a damaged sole voter, or a recovered copy that was still catching up. So no other member has them either.
+// partial backup, or a recovered copy that was still catching up. So no other member has them either.
 var errLeftOut = fmt.Errorf("%w: it stems from a copy that lacked some messages", oplog.ErrDamaged)
 
 // read returns a span of an entry, from the disk if need be.

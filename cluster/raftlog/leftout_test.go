@@ -11,6 +11,7 @@ import (
 )
 
 // TestAGroupGrowsFromACopyThatLacksAMessage: the new members get the rest, and do not take their copies for damaged.
+// A damaged copy is not sent: its file may yet be put back.
 func TestAGroupGrowsFromACopyThatLacksAMessage(t *testing.T) {
 	key := func(s oplog.Span) []byte { return keys.Generation{Group: theGroup}.Entry(nil, s.Index) }
 	for name, lose := range map[string]func(*actor, oplog.Span) error{
@@ -39,8 +40,10 @@ func TestAGroupGrowsFromACopyThatLacksAMessage(t *testing.T) {
 			must(t, first.host.Reach(theGroup, []uint64{1, 2}))
 			must(t, p.run(100))
 			m := s.actors[2].member
-			if len(m.log.conf.Voters) != 2 {
-				t.Fatalf("the group has not grown:\n%s", p.status())
+			if grown := len(m.log.conf.Voters) == 2; grown == (name == "damaged") {
+				t.Fatalf("the group has grown: %v\n%s", grown, p.status())
+			} else if !grown {
+				return
 			}
 			if _, err := m.Read(spans[0]); !errors.Is(err, oplog.ErrDamaged) {
 				t.Errorf("the message would not be dropped: %v", err)

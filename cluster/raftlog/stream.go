@@ -91,10 +91,6 @@ func (h *Host) streamOne(m *member, message *raftpb.Message) error {
 		return errStreamEnded
 	}
 	message.Snapshot = snapshot
-	view.LeaveOut = func(err error) bool { // if no other voter has the entry, it must not keep the rest from being replicated
-		m.damaged(err)
-		return m.votesAlone() && !m.unfit()
-	}
 	return h.Network.Stream(message.GetTo(), func(w io.Writer) error {
 		data, err := proto.Marshal(message)
 		if err != nil {

@@ -39,11 +39,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // View is a consistent view of a group at one moment. Later changes do not show.
 type View struct {
-	Head Head // of the newest snapshot
-	// LeaveOut, if set, decides whether Send goes on without an entry whose value is damaged.
-	LeaveOut func(damage error) bool
-	entries  *Store
-	at       *pebble.Snapshot
+	Head    Head // of the newest snapshot
+	entries *Store
+	at      *pebble.Snapshot
 }
 
 // View returns a view of the group's current state; ok is false while it has no snapshot. The view must be closed.
@@ -90,27 +88,18 @@ func (v *View) Send(w io.Writer) error {
 }
 
 func (v *View) sendEntries(s *sender) error {
-	lower, upper := v.entries.generation.Entries(0, v.Head.Index+1)
-	scan := store.NewScan(v.at, lower, upper)
-	defer scan.Close()
-	for s.err == nil {
-		key, value, err := scan.Next()
-		if key == nil {
-			return v.entries.explain(err)
-		}
-		var e Entry
-		if err == nil {
-			e, err = parse(key, value)
-		}
-		switch err = v.entries.explain(err); {
-		case err == nil:
+	err := v.entries.iterate(v.at, 0, v.Head.Index+1, func(it *pebble.Iterator) error {
+		for ok := it.First(); ok && s.err == nil; ok = it.Next() {
+			e, value, err := entryAt(it)
+			if err != nil {
+				return err
+			}
 			s.write(binary.LittleEndian.AppendUint64([]byte{recordEntry}, e.Index))
 			s.lengthAnd(value)
-		case !errors.Is(err, ErrDamaged) || v.LeaveOut == nil || !v.LeaveOut(err):
-			return err
 		}
-	}
-	return s.err
+		return nil
+	})
+	return errors.Join(s.err, v.entries.explain(err))
 }
 
 // sender writes and checksums, until the first error.
