@@ -56,7 +56,7 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 	if configures {
 		g.addConfigured(catalog, &b)
 	}
-	if g.hasLed { // a sole voter accepts proposals during its replay, but reconcile's entry has to be the first after the downtime
+	if g.reconciled { // a log accepts proposals before Lead, but reconcile's entry has to be the first after the downtime
 		g.proposeOwn(&b)
 	}
 }
@@ -93,7 +93,7 @@ func (g *Group) proposeOwn(b *queue.Batch) {
 func (g *Group) reconcile() {
 	g.following.Lock()
 	defer g.following.Unlock()
-	g.hasLed = true
+	g.reconciled = true
 	c := g.hooks.Catalog()
 	if c == nil {
 		return

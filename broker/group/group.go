@@ -73,7 +73,7 @@ type Group struct {
 	asking              []func(*queue.Set) // calls to Ask that wait until current is set
 	configured          atomic.Int64       // queue.Set.Configured when it became leader; 0 while it does not lead
 	following           sync.Mutex         // orders the commands that are made from the Catalog: see follow.go
-	hasLed              bool               // reconcile has run in this life; guarded by following
+	reconciled          bool               // leading, and reconcile has run; guarded by following
 	verifying           verifying
 	awaitsFirstDelivery bool // it had messages when it became leader, and none has been delivered since
 	effects             []queue.Effect
@@ -274,6 +274,9 @@ func (g *Group) lead(leading bool) {
 		gate.Leads(g, leading)
 	}
 	if !leading {
+		g.following.Lock()
+		g.reconciled = false
+		g.following.Unlock()
 		g.forget()
 		if g.timer != nil {
 			g.timer.Stop()

@@ -39,6 +39,14 @@ func (w *world) hasLetters(q *topology.Queue) (has bool) {
 	return has
 }
 
+// followAnotherLeader ends this member's leadership. What it proposes for changes of the metadata stands in for the next leader's entries.
+func (w *world) followAnotherLeader() {
+	w.lead(false)
+	w.group.following.Lock()
+	defer w.group.following.Unlock()
+	w.group.reconciled = true
+}
+
 func (w *world) renewVHost() {
 	w.t.Helper()
 	_, err := w.editor.DeleteVHost(context.Background(), "/")
@@ -52,7 +60,7 @@ func TestANewLeaderDropsTheLettersOfTheVHostThatWent(t *testing.T) {
 	w := newWorld(t)
 	w.followVHosts()
 	old := w.leaveLetter()
-	w.onMachine(func(*queue.Set) { w.host.machine.Lead(false) })
+	w.followAnotherLeader()
 	w.renewVHost()
 	young := w.leaveLetter()
 	w.onMachine(func(*queue.Set) { w.host.machine.Lead(true) })
@@ -68,7 +76,7 @@ func TestANewLeaderDropsTheLettersOfTheVHostThatWent(t *testing.T) {
 func TestAFollowerKeepsNothingOfVHostsThatWent(t *testing.T) {
 	w := newWorld(t)
 	w.followVHosts()
-	w.onMachine(func(*queue.Set) { w.host.machine.Lead(false) })
+	w.followAnotherLeader()
 	for range 10 {
 		w.declare("q")
 		w.renewVHost()

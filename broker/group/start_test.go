@@ -31,6 +31,19 @@ func TestNoChangeOvertakesTheFirstEntryOfALife(t *testing.T) {
 	var err error
 	w.group, err = Open(1, replayingHost{w.host}, []uint64{1}, w.inboxes, w.group.hooks, zerolog.Nop())
 	w.must(err)
+	w.changeAndLead()
+}
+
+// TestNoChangeOvertakesTheFirstEntryOfATerm: the log of a member that is elected again accepts proposals a moment before its machine knows.
+func TestNoChangeOvertakesTheFirstEntryOfATerm(t *testing.T) {
+	w := newWorld(t)
+	w.lead(false)
+	w.changeAndLead()
+}
+
+// changeAndLead deletes a queue after an hour without a leader, and leads then. Another queue must not expire.
+func (w *world) changeAndLead() {
+	t := w.t
 	q, other := w.declare("q", protocol.Field{Key: "x-expires", Value: int32(60_000)}), w.declare("other")
 	w.propose(declare(q))
 	w.propose(declare(other))
