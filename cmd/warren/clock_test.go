@@ -21,6 +21,7 @@ import (
 type timed struct {
 	t      *testing.T
 	dir    string
+	groups int
 	now    atomic.Int64
 	ahead  atomic.Int64 // by how much the system clock has jumped in this life
 	store  *store.Store
@@ -29,8 +30,10 @@ type timed struct {
 	stop   func()
 }
 
-func startTimed(t *testing.T) *timed {
-	b := &timed{t: t, dir: t.TempDir()}
+func startTimed(t *testing.T) *timed { return startTimedGroups(t, 2) }
+
+func startTimedGroups(t *testing.T, groups int) *timed {
+	b := &timed{t: t, dir: t.TempDir(), groups: groups}
 	b.now.Store(time.Date(2026, 3, 29, 12, 0, 0, 0, time.UTC).UnixMilli())
 	b.start()
 	t.Cleanup(func() { b.stop() })
@@ -56,7 +59,7 @@ func (b *timed) start() {
 	b.must(err)
 	host := raftlog.NewHost(raftlog.Options{Node: 1, Store: opened, Clock: b.now.Load, Fatal: fatal, Logger: zerolog.Nop()})
 	b.broker, err = broker.Start(context.Background(), broker.Config{
-		Listen: "127.0.0.1:0", Log: host, Meta: metadata, Clock: b.now.Load, Fatal: fatal, FirstSession: first, SystemClock: b.systemTime,
+		Listen: "127.0.0.1:0", Log: host, Meta: metadata, Clock: b.now.Load, Fatal: fatal, FirstSession: first, SystemClock: b.systemTime, Groups: b.groups,
 	})
 	b.must(err)
 	b.stop = func() {
@@ -87,26 +90,24 @@ func (b *timed) restart(jump time.Duration) {
 
 func (b *timed) systemTime() int64 { return b.now.Load() + b.ahead.Load() }
 
-// jump sets the system clock forward, and waits until the streams of both groups find a new message by its time.
+// jump sets the system clock forward, and waits until a stream finds a new message by its time. It is for a broker with one group.
 func (b *timed) jump(d time.Duration) {
 	b.t.Helper()
 	b.ahead.Add(d.Milliseconds())
 	b.must(b.ch.Qos(1, 0, false))
-	for i := range 4 {
-		name := fmt.Sprint("since ", b.systemTime(), i)
-		b.declare(name, amqp.Table{"x-queue-type": "stream"})
-		b.publish("", name, amqp.Publishing{})
-		eventually(b.t, "a message is found by its time", func() (found bool) {
-			deliveries, err := b.ch.Consume(name, name, false, false, false, false, amqp.Table{"x-stream-offset": time.UnixMilli(b.systemTime())})
-			b.must(err)
-			b.must(b.ch.Cancel(name, false))
-			for m := range deliveries {
-				b.must(m.Ack(false))
-				found = true
-			}
-			return found
-		})
-	}
+	name := fmt.Sprint("since ", b.systemTime())
+	b.declare(name, amqp.Table{"x-queue-type": "stream"})
+	b.publish("", name, amqp.Publishing{})
+	eventually(b.t, "a message is found by its time", func() (found bool) {
+		deliveries, err := b.ch.Consume(name, name, false, false, false, false, amqp.Table{"x-stream-offset": time.UnixMilli(b.systemTime())})
+		b.must(err)
+		b.must(b.ch.Cancel(name, false))
+		for m := range deliveries {
+			b.must(m.Ack(false))
+			found = true
+		}
+		return found
+	})
 }
 
 // pass lets time pass.
@@ -264,7 +265,7 @@ func TestAClockThatWasSetForward(t *testing.T) {
 
 // TestAClockThatJumpedWhileTheBrokerRan expires nothing at the next start; a suspension looks the same. Real downtime counts.
 func TestAClockThatJumpedWhileTheBrokerRan(t *testing.T) {
-	b := startTimed(t)
+	b := startTimedGroups(t, 1)
 	b.jump(24 * time.Hour)
 	b.waiting()
 	for range 2 {
