@@ -104,6 +104,7 @@ func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 	}
 	s.wake()
 	s.reportLive()
+	s.publish, s.reader = publish{}, codec.Codec{} // they would keep the whole entry in memory
 	out, s.out = s.out, nil
 	return out, nil
 }
