@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"weak"
 
 	"github.com/warrenmq/warren/broker/message"
 )
@@ -83,6 +84,7 @@ type Opener struct {
 	aead   cipher.AEAD // of the period
 	nonce  [12]byte
 	opened []byte
+	large  weak.Pointer[[]byte] // for records above openedKept
 }
 
 // Opener returns a new Opener.
@@ -93,7 +95,7 @@ func (v *VHost) Opener() *Opener {
 	return &Opener{vhost: v}
 }
 
-// openedKept is the largest buffer that an Opener keeps for smaller records, in bytes.
+// openedKept is the largest buffer that an Opener keeps while it is idle, in bytes.
 const openedKept = 64 << 10
 
 // Parse opens a record stored in a queue; queue is 0 if unknown. Properties and body are borrowed until the next call, the other fields
@@ -121,14 +123,12 @@ func (o *Opener) parse(record []byte, queue uint64, m *message.Message) error {
 		return err
 	}
 	copy(o.nonce[:], m.Seal[len(o.period):message.MarkSize])
-	if cap(o.opened) > openedKept && len(sealed) <= openedKept {
-		o.opened = nil
-	}
-	opened, err := o.aead.Open(o.opened[:0], o.nonce[:], sealed, clear)
+	buffer := o.buffer(len(sealed))
+	opened, err := o.aead.Open((*buffer)[:0], o.nonce[:], sealed, clear)
 	if err != nil {
 		return ErrChanged
 	}
-	o.opened = opened
+	*buffer = opened
 	if queue != 0 && !m.For(queue) {
 		return errOther
 	}
@@ -136,6 +136,19 @@ func (o *Opener) parse(record []byte, queue uint64, m *message.Message) error {
 	m.Flags &^= message.FlagSealed
 	m.Seal = nil
 	return nil
+}
+
+// buffer returns the buffer for a record of this size. A large one is reused only until the next garbage collection.
+func (o *Opener) buffer(size int) *[]byte {
+	if size <= openedKept {
+		return &o.opened
+	}
+	large := o.large.Value()
+	if large == nil {
+		large = new([]byte)
+		o.large = weak.Make(large)
+	}
+	return large
 }
 
 // enter finds the key of a period.

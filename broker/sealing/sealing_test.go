@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/topology"
@@ -301,4 +303,22 @@ func TestAClosedVHostIsNotSealedAnew(t *testing.T) {
 	if got := k.Renewer().Newest; !maps.Equal(got, want) {
 		t.Errorf("it is for %v, want %v", got, want)
 	}
+}
+
+// TestAnIdleOpenerKeepsNoLargeBody: it could keep the memory alarm raised, which blocks the message that would displace it.
+func TestAnIdleOpenerKeepsNoLargeBody(t *testing.T) {
+	v, _ := opened(t, masterOf(t, 1), "v")
+	opener, m := v.Opener(), sampleMessage(1)
+	for i := range 2 {
+		m.Body = bytes.Repeat([]byte{byte(i)}, 2*openedKept)
+		var got message.Message
+		if err := opener.Parse(record(m, v.Sealer(), 7), 7, &got); err != nil || !bytes.Equal(got.Body, m.Body) {
+			t.Fatalf("the body differs: %v", err)
+		}
+		memory := weak.Make(&got.Body[0])
+		if runtime.GC(); memory.Value() != nil {
+			t.Error("the body is still in memory")
+		}
+	}
+	runtime.KeepAlive(opener)
 }
