@@ -45,16 +45,7 @@ func TestANodeRestartsWhileItsGroupsMoveAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	publish(t, ch, "q", "kept")
-	said := len(c.nodes[0].stdout.String())
-	_ = c.nodes[1].cmd.Process.Signal(syscall.SIGSTOP) // it is sent nothing
-	shrink := exec.CommandContext(t.Context(), binary, "ctl", "--data-dir", filepath.Join(c.dir, "n1"), "shrink", "n1")
-	if err := shrink.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = shrink.Wait() })
-	eventually(t, "the groups begin to move", func() bool {
-		return strings.Contains(c.nodes[0].stdout.String()[said:], "ConfChangeAddLearnerNode")
-	})
+	c.shrinkToFrozen()
 	c.nodes[0].kill()
 	_ = c.nodes[1].cmd.Process.Signal(syscall.SIGCONT)
 	c.begin(0)
@@ -255,4 +246,20 @@ func TestReplicaCommandsBesideAGroupThatIsDown(t *testing.T) {
 			t.Errorf("%s: %s", args, said)
 		}
 	}
+}
+
+// shrinkToFrozen freezes the second node, and begins to move the groups of the first.
+func (c *trio) shrinkToFrozen() {
+	t := c.t
+	t.Helper()
+	said := len(c.nodes[0].stdout.String())
+	_ = c.nodes[1].cmd.Process.Signal(syscall.SIGSTOP) // it is sent nothing
+	shrink := exec.CommandContext(t.Context(), binary, "ctl", "--data-dir", filepath.Join(c.dir, "n1"), "shrink", "n1")
+	if err := shrink.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = shrink.Wait() })
+	eventually(t, "the groups begin to move", func() bool {
+		return strings.Contains(c.nodes[0].stdout.String()[said:], "ConfChangeAddLearnerNode")
+	})
 }

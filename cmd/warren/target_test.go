@@ -1,10 +1,6 @@
 package main
 
 import (
-	"os/exec"
-	"path/filepath"
-	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -22,16 +18,7 @@ func TestAnEmptyTargetIsDrained(t *testing.T) {
 	}
 	publish(t, ch, "q", "kept")
 	c.must(2, "drain") // so that the second node is the target
-	said := len(c.nodes[0].stdout.String())
-	_ = c.nodes[1].cmd.Process.Signal(syscall.SIGSTOP)
-	shrink := exec.CommandContext(t.Context(), binary, "ctl", "--data-dir", filepath.Join(c.dir, "n1"), "shrink", "n1")
-	if err := shrink.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = shrink.Wait() })
-	eventually(t, "the groups begin to move", func() bool {
-		return strings.Contains(c.nodes[0].stdout.String()[said:], "ConfChangeAddLearnerNode")
-	})
+	c.shrinkToFrozen()
 	c.nodes[0].kill()
 	c.nodes[1].kill()
 	c.begin(1)
