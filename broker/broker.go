@@ -63,6 +63,7 @@ type Broker struct {
 	targets          atomic.Pointer[targets]      // cache for TargetSizes; nil until first used
 	operators        atomic.Pointer[http.Handler] // handles requests relayed from other nodes
 	lateQueues       atomic.Int64                 // queues that have ended but are still in the metadata
+	clockOffset      atomic.Int64                 // how far the cluster's system clocks are ahead of Config.Clock
 
 	mu        sync.Mutex // guards what follows
 	stopWatch context.CancelFunc
@@ -301,7 +302,7 @@ func (b *Broker) startGroups() error {
 	return b.groups.begin(openParams{durable: durable, direct: direct, inboxes: inboxes, logger: c.area("queue"), hooks: group.Hooks{
 		Catalog: b.editor.Catalog, CaughtUp: caughtUp, Fatal: c.Fatal, QueueGone: b.queueGone, FirstSession: first,
 		DeadLetters: b.groups.deadLetters, Work: b.groups.workers.Wake, Delivered: delivered, Upgrade: c.Upgrade, Metered: c.Usage.On,
-		Serving: func() bool { return b.started.Load() && !b.closing.Load() }, Deaths: &b.registry.Board.Flow.Deaths,
+		Serving: func() bool { return b.started.Load() && !b.closing.Load() }, Deaths: &b.registry.Board.Flow.Deaths, TrueTime: b.trueTime,
 	}})
 }
 

@@ -32,18 +32,48 @@ func (c *Config) systemTime() int64 {
 	return c.SystemClock()
 }
 
-// watchClock has the groups record their lag, once the system clock has jumped ahead or the machine was suspended.
+// compareClocksEvery is how often a node of a cluster asks for the time of the others.
+const compareClocksEvery = 5 * time.Second
+
+// trueTime returns the system time. In a cluster it is that of most nodes, so that one wrong clock has no effect.
+func (b *Broker) trueTime() int64 {
+	if b.config.Cluster == nil {
+		return b.config.systemTime()
+	}
+	return b.config.Clock() + b.clockOffset.Load()
+}
+
+// watchClock has the groups record their lag, which arises when the system clock jumps ahead or the machine is suspended.
 func (b *Broker) watchClock() {
 	c := &b.config
-	if c.SystemClock == nil || c.Cluster != nil {
+	if c.SystemClock == nil {
 		return
 	}
 	jumped := false
-	for next := time.Tick(time.Second); b.await(next); {
-		if jumped = jumped || c.SystemClock()-c.Clock() >= group.LagPrecisionMs; jumped {
+	every, mayLag := time.Second, func() bool {
+		jumped = jumped || c.SystemClock()-c.Clock() >= group.LagPrecisionMs
+		return jumped
+	}
+	if c.Cluster != nil {
+		every, mayLag = compareClocksEvery, b.compareClocks
+	}
+	for next := time.Tick(every); b.await(next); {
+		if mayLag() {
 			for _, g := range b.groups.listLed() {
-				g.NoteLag(c.SystemClock)
+				g.NoteLag()
 			}
 		}
 	}
+}
+
+// compareClocks updates trueTime, and reports whether it could.
+func (b *Broker) compareClocks() bool {
+	if b.config.old() || b.groups.alive.Load() == nil {
+		return false
+	}
+	offset, ok := b.peers.ClockOffset(b.running, b.config.Clock)
+	if ok {
+		b.clockOffset.Store(offset)
+	}
+	return ok
 }

@@ -21,6 +21,7 @@ func (b *Broker) answers() map[peers.Kind]peers.Answerer {
 		peers.Release: {Answer: b.leading(b.answerRelease)},
 		peers.Outbox:  {Answer: b.leading(answerOutbox)},
 		peers.Replay:  {Answer: b.leading(b.answerReplay)},
+		peers.Clock:   peers.TellClock(b.config.systemTime),
 	}
 }
 

@@ -41,6 +41,8 @@ type Hooks struct {
 	Delivered func()
 	// Serving reports whether the broker is neither starting nor stopping. It is called on any goroutine. Nil: it always serves.
 	Serving func() bool
+	// TrueTime returns the time that the log would have after a restart, in Unix milliseconds. Nil: the log does not lag.
+	TrueTime func() int64
 	// FirstSession is the lowest session number of this life of the node: sessions below are gone.
 	FirstSession uint64
 	// Upgrade provides the format in force. Nil: the newest.

@@ -8,11 +8,10 @@ import (
 // LagPrecisionMs is the smallest jump of the system clock that is recorded.
 const LagPrecisionMs = 1000
 
-// NoteLag records how far log time is behind the system clock, if that has changed. It is for a broker without a cluster, where a group
-// gets a new leader only by a restart.
-func (g *Group) NoteLag(systemClock func() int64) {
+// NoteLag records how far log time is behind the system clock, if that has changed.
+func (g *Group) NoteLag() {
 	_ = g.log.Do(func() { // fails only if the log is closed
-		lag := max(systemClock()-g.log.Now(), 0)
+		lag := g.lag()
 		if change := lag - g.set.Lag(); !g.current || g.set.Format() < format.V3 || max(change, -change) < LagPrecisionMs {
 			return
 		}
@@ -22,9 +21,18 @@ func (g *Group) NoteLag(systemClock func() int64) {
 	})
 }
 
-// firstCommand returns what a new leader proposes first.
+// lag returns how far log time is behind the system clock.
+func (g *Group) lag() int64 {
+	if g.hooks.TrueTime == nil {
+		return 0
+	}
+	return max(g.hooks.TrueTime()-g.log.Now(), 0)
+}
+
+// firstCommand returns what a new leader proposes first. One that has its time from the last leader still lags; one that has it from its
+// own clock, after a restart, does not.
 func (g *Group) firstCommand() queue.Command {
-	if g.set.Lag() > 0 {
+	if g.lag() < g.set.Lag()/2 {
 		return &queue.Restarted{}
 	}
 	return &queue.Began{}

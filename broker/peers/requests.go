@@ -24,6 +24,7 @@ const (
 	Release                 // to a group's leader: whether it can do without a member
 	Outbox                  // to a group's leader, from format.V3 on: the progress of a queue's outbox
 	Replay                  // to a group's leader, from format.V3 on: replay an exchange's recent history to a new binding
+	Clock                   // from format.V3 on: the node's system time
 )
 
 // Request is what one broker asks another.

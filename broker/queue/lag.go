@@ -7,7 +7,7 @@ package queue
 // Lag records by how many milliseconds the system clock is ahead of log time. From format.V3 on.
 type Lag struct{ Ms int64 }
 
-// Restarted takes the place of Began if a Lag is recorded: log time has caught up with the system clock. From format.V3 on.
+// Restarted takes the place of Began if a Lag is recorded and log time has since caught up with the system clock. From format.V3 on.
 type Restarted struct{}
 
 func (l *Lag) apply(s *Set)     { s.lag = max(l.Ms, 0) }

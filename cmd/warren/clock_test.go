@@ -94,16 +94,22 @@ func (b *timed) systemTime() int64 { return b.now.Load() + b.ahead.Load() }
 func (b *timed) jump(d time.Duration) {
 	b.t.Helper()
 	b.ahead.Add(d.Milliseconds())
-	b.must(b.ch.Qos(1, 0, false))
-	name := fmt.Sprint("since ", b.systemTime())
-	b.declare(name, amqp.Table{"x-queue-type": "stream"})
-	b.publish("", name, amqp.Publishing{})
-	eventually(b.t, "a message is found by its time", func() (found bool) {
-		deliveries, err := b.ch.Consume(name, name, false, false, false, false, amqp.Table{"x-stream-offset": time.UnixMilli(b.systemTime())})
-		b.must(err)
-		b.must(b.ch.Cancel(name, false))
+	awaitLagNoted(b.t, b.ch, fmt.Sprint("since ", b.systemTime()), time.UnixMilli(b.systemTime()))
+}
+
+// awaitLagNoted waits until a new stream finds a new message by a time that is ahead of its log's.
+func awaitLagNoted(t *testing.T, ch *amqp.Channel, stream string, since time.Time) {
+	t.Helper()
+	must(t, ch.Qos(1, 0, false))
+	_, err := ch.QueueDeclare(stream, true, false, false, false, amqp.Table{"x-queue-type": "stream"})
+	must(t, err)
+	publish(t, ch, stream, "new")
+	eventually(t, "a message is found by its time", func() (found bool) {
+		deliveries, err := ch.Consume(stream, stream, false, false, false, false, amqp.Table{"x-stream-offset": since})
+		must(t, err)
+		must(t, ch.Cancel(stream, false))
 		for m := range deliveries {
-			b.must(m.Ack(false))
+			must(t, m.Ack(false))
 			found = true
 		}
 		return found
