@@ -50,10 +50,11 @@ type Checker struct {
 
 // known is what was found in a directory or at a URL, and when.
 type known struct {
-	read  func() // returns once the other fields are set; Checker.mu guards them until then
-	files files
-	at    time.Time
-	err   error
+	read     chan struct{} // closed once the other fields are set; Checker.mu guards them until then
+	fallback *known        // what holds if the read is slow; may be nil
+	files    files
+	at       time.Time
+	err      error
 }
 
 // files are lists by the file or URL that they are from.
@@ -61,12 +62,17 @@ type files map[string][]*x509.RevocationList
 
 func (f files) all() []*x509.RevocationList { return slices.Concat(slices.Collect(maps.Values(f))...) }
 
+func (f files) areCurrent() bool {
+	return !slices.ContainsFunc(f.all(), func(list *x509.RevocationList) bool { return !isCurrent(list) })
+}
+
 const (
-	freshTime  = time.Minute      // minimum time before lists are reloaded
-	fetchTime  = time.Hour        // the same for a server's lists while they are current
-	failedTime = 10 * time.Second // delay before a failed read is retried
-	sizeMax    = 32 << 20         // bytes of a list
-	listsMax   = 256              // cached sources; a full cache is cleared
+	freshTime     = time.Minute      // minimum time before lists are reloaded
+	fetchTime     = time.Hour        // the same for a server's lists while they are current
+	failedTime    = 10 * time.Second // delay before a failed read is retried
+	retryPatience = time.Second      // how long a login waits for that retry
+	sizeMax       = 32 << 20         // bytes of a list
+	listsMax      = 256              // cached sources; a full cache is cleared
 )
 
 // errNoList is the error for a certificate whose issuer has no current list.
@@ -149,26 +155,44 @@ func (c *Checker) find(certificate *x509.Certificate) (lists []*x509.RevocationL
 }
 
 // remembered returns the cached lists of a source if they are younger than longest, and otherwise reads them: once for all concurrent
-// callers, and outside the lock.
+// callers, and outside the lock. A source that has just failed is waited for only briefly, while its last lists are current.
 func (c *Checker) remembered(name string, longest time.Duration, read func(name string, before files) (files, error)) *known {
 	c.mu.Lock()
 	k := c.lists[name]
 	if k == nil || !k.isFresh(longest) {
-		before := cmp.Or(k, &known{}).files
-		k = &known{}
-		k.read = sync.OnceFunc(func() {
-			found, err := read(name, before)
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			k.files, k.err, k.at = found, err, time.Now()
-		})
+		k = c.reread(cmp.Or(k, &known{}), name, read)
 		if c.lists == nil || len(c.lists) >= listsMax {
 			c.lists = map[string]*known{}
 		}
 		c.lists[name] = k
 	}
+	fallback := k.fallback
 	c.mu.Unlock()
-	k.read()
+	var impatient <-chan time.Time
+	if fallback != nil {
+		impatient = time.After(retryPatience)
+	}
+	select {
+	case <-k.read:
+		return k
+	case <-impatient:
+		return fallback
+	}
+}
+
+// reread starts to read a source.
+func (c *Checker) reread(before *known, name string, read func(name string, before files) (files, error)) *known {
+	k := &known{read: make(chan struct{})}
+	if before.err != nil && time.Since(before.at) < fetchTime && len(before.files) > 0 && before.files.areCurrent() {
+		k.fallback = before
+	}
+	go func() {
+		defer close(k.read)
+		found, err := read(name, before.files)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		k.files, k.err, k.at, k.fallback = found, err, time.Now(), nil
+	}()
 	return k
 }
 
@@ -178,7 +202,7 @@ func (k *known) isFresh(longest time.Duration) bool {
 		return true
 	case k.err != nil:
 		return age < failedTime
-	case slices.ContainsFunc(k.files.all(), func(list *x509.RevocationList) bool { return !isCurrent(list) }):
+	case !k.files.areCurrent():
 		return age < freshTime
 	default:
 		return age < longest

@@ -207,3 +207,26 @@ func TestAListHoldsWhileItsSourceHasOnlyACertificate(t *testing.T) {
 		}
 	}
 }
+
+// TestAServerThatHangsHoldsUpLoginsOnce, as long as its last list is current.
+func TestAServerThatHangsHoldsUpLoginsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 5 * time.Second
+		var c Checker
+		list := &x509.RevocationList{NextUpdate: time.Now().Add(90 * time.Minute)}
+		c.remembered("url", fetchTime, func(string, files) (files, error) { return files{"url": {list}}, nil })
+		hang := func(_ string, before files) (files, error) {
+			time.Sleep(timeout)
+			return before, os.ErrDeadlineExceeded
+		}
+		for i, step := range []struct{ after, waits time.Duration }{
+			{time.Hour, timeout}, {time.Second, 0}, {time.Minute, time.Second}, {time.Minute, time.Second}, {30 * time.Minute, timeout},
+		} {
+			time.Sleep(step.after)
+			began := time.Now()
+			if got := c.remembered("url", fetchTime, hang).files.all(); time.Since(began) != step.waits || !slices.Contains(got, list) {
+				t.Errorf("step %d: %d lists after %v, want the last one after %v", i, len(got), time.Since(began), step.waits)
+			}
+		}
+	})
+}
