@@ -51,6 +51,10 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 		if isMember(m.log.conf, from) {
 			m.onVoteRequest(message)
 		}
+	case raftpb.MsgVoteResp:
+		if message.GetTerm() >= m.log.hard.Term {
+			m.time.hearVote(int64(message.GetRejectHint()))
+		}
 	case raftpb.MsgApp:
 		m.hearReplicated(message)
 		return m.hasMemoryFor(message) && m.hasRoomFor(message)

@@ -13,6 +13,7 @@ type logTime struct {
 	last  int64        // of the newest entry
 	skew  atomic.Int64 // added to the clock to continue from last
 	told  bool         // a leader's heartbeat has supplied the time
+	used  bool         // this member has stamped an entry
 }
 
 // begin continues from the newest entry of an earlier life.
@@ -28,7 +29,7 @@ func (t *logTime) stamp() int64 {
 		t.skew.Add(t.last - now)
 		now = t.last
 	}
-	t.last = now
+	t.last, t.used = now, true
 	return now
 }
 
@@ -48,6 +49,17 @@ func (t *logTime) hear(now int64) {
 	if now != 0 {
 		t.told = true
 		t.skew.Store(now - t.clock())
+	}
+}
+
+// voteSkewMs is how far a candidate's time may be ahead of a voter's.
+const voteSkewMs = 1000
+
+// hearVote tracks the time in a vote, if this member has had only its own clock to go by since it started. The earlier time holds, so that
+// one clock that is ahead expires nothing. Votes of the first release carry no time: 0.
+func (t *logTime) hearVote(now int64) {
+	if now != 0 && !t.told && !t.used && t.now()-now > voteSkewMs {
+		t.skew.Store(max(now, t.last) - t.clock())
 	}
 }
 

@@ -118,3 +118,37 @@ func TestAMemberThatReturnsToAQuietGroup(t *testing.T) {
 		})
 	}
 }
+
+// TestOneWrongClockWhenAllMembersStart counts no more downtime than there was, whichever member has it.
+func TestOneWrongClockWhenAllMembersStart(t *testing.T) {
+	const down, hour = 60_000, 3600_000
+	for name, c := range map[string]struct {
+		ahead [3]int64
+		want  int64
+	}{
+		"all are right":          {want: down},
+		"the leader's is ahead":  {[3]int64{hour, 0, 0}, down},
+		"a voter's is ahead":     {[3]int64{0, hour, 0}, down},
+		"the leader's is behind": {[3]int64{-2 * down, 0, 0}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			seeded(t, 1)
+			p := ledByTheFirst(t)
+			first := p.stage.actors[1]
+			must(t, first.propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 1}, Data: []byte("1 x")}))
+			must(t, p.run(1))
+			stopped := first.member.Now()
+			for id, a := range p.stage.actors {
+				must(t, a.crash(rand.New(rand.NewPCG(1, 1)), 100))
+				a.now = stopped + down + c.ahead[id-1]
+			}
+			must(t, p.each([]uint64{1, 2, 3}, (*actor).start))
+			first.member.worker.call(first.member.campaign)
+			must(t, p.run(2))
+			if passed := first.member.Now() - stopped; !first.member.leading || max(passed-c.want, c.want-passed) > voteSkewMs {
+				t.Errorf("%d ms have passed, want %d, in\n%s", passed, c.want, p.status())
+			}
+			must(t, p.stage.end())
+		})
+	}
+}

@@ -104,6 +104,9 @@ func (r *round) send(m *member, message *raftpb.Message) {
 		}
 		return
 	}
+	if message.GetType() == raftpb.MsgVoteResp {
+		message.RejectHint = new(uint64(m.time.now())) // raft ignores it here
+	}
 	r.out.add(m.address(), message)
 }
 
