@@ -107,7 +107,7 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 	for _, node := range wanted.Members {
 		g.members[node] = &memberView{state: "absent"}
 	}
-	best, newest := cluster.GroupMember{}, uint64(0)
+	best, bestLeads, newest := cluster.GroupMember{}, false, uint64(0)
 	for node, groups := range said {
 		for _, m := range groups {
 			if m.Group != id || m.Era != wanted.Era { // reports from an earlier era are irrelevant
@@ -115,8 +115,9 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 			}
 			g.members[node] = &memberView{GroupMember: m, answers: true, state: "follower"}
 			newest = max(newest, m.Term)
-			if len(m.Voters) > 0 && (m.Term > best.Term || m.Term == best.Term && m.Leader == node) { // an empty member knows only the term
-				best = m
+			knowsMore := m.Leader == node || !bestLeads && newerLog(&m, &best)
+			if len(m.Voters) > 0 && (m.Term > best.Term || m.Term == best.Term && knowsMore) { // an empty member knows only the term
+				best, bestLeads = m, m.Leader == node
 			}
 			if m.Leader == node && m.Term >= g.term {
 				g.leader, g.term = node, m.Term

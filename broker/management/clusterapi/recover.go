@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/warrenmq/warren/broker/management/api"
@@ -39,10 +40,10 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 			l.gone = append(l.gone, node)
 			continue
 		}
-		if m.voter {
+		if g.mayVote(node) {
 			living++
 		}
-		if b := g.members[l.best]; m.holds() && (b == nil || cmp.Or(cmp.Compare(m.LastTerm, b.LastTerm), cmp.Compare(m.Last, b.Last)) > 0) {
+		if b := g.members[l.best]; m.holds() && (b == nil || newerLog(&m.GroupMember, &b.GroupMember)) {
 			l.best, l.last = node, m.Last
 		}
 	}
@@ -51,6 +52,17 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 		return l, fmt.Errorf("most members of group %d are running: it has a leader as soon as they find each other", g.id)
 	}
 	return l, nil
+}
+
+// mayVote reports whether a running node can help to elect a leader. A member that has missed a move still lists voters that have dropped
+// their copies. A desired member that does not report the group may yet open it.
+func (g *groupView) mayVote(node uint64) bool {
+	m := g.members[node]
+	return m.voter && (m.holds() || !m.answers && slices.Contains(g.wanted.Members, node))
+}
+
+func newerLog(a, b *cluster.GroupMember) bool {
+	return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.Last, b.Last)) > 0
 }
 
 // holds reports whether a member has any data of the group.

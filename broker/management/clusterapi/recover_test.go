@@ -95,3 +95,28 @@ func TestWhatTheDoctorSaysOfAStranger(t *testing.T) {
 		t.Error(says)
 	}
 }
+
+// TestASurvivorThatMissedAMoveIsRecovered: node 1 still takes node 2 for a voter.
+func TestASurvivorThatMissedAMoveIsRecovered(t *testing.T) {
+	old := cluster.GroupMember{Term: 5, LastTerm: 5, Last: 10, Voters: []uint64{1, 2, 3}}
+	newer := cluster.GroupMember{Term: 5, LastTerm: 5, Last: 20, Voters: []uint64{2, 3, 4}}
+	for name, c := range map[string]struct {
+		members []uint64
+		said    map[uint64]cluster.GroupMember
+		want    string
+	}{
+		"it has left":             {[]uint64{1, 3, 4}, map[uint64]cluster.GroupMember{1: old}, "would go on with what n1 has"},
+		"it is back, and empty":   {old.Voters, map[uint64]cluster.GroupMember{1: old, 2: {Term: 5}}, "would go on with what n1 has"},
+		"it knows newer voters":   {newer.Voters, map[uint64]cluster.GroupMember{1: old, 2: newer}, "would go on with what n2 has"},
+		"it has yet to leave":     {[]uint64{1, 3, 4}, map[uint64]cluster.GroupMember{1: old, 2: old}, "most members"},
+		"it may yet open its log": {old.Voters, map[uint64]cluster.GroupMember{1: old}, "most members"},
+	} {
+		q := scene{nodes: []uint64{1, 2, 3, 4}, down: []uint64{3, 4}, wish: cluster.GroupWish{Members: c.members}, said: c.said}.request(t)
+		for range 50 { // reports are merged in any order
+			if said := refusal(q.recoverGroup()); !strings.Contains(said, c.want) {
+				t.Errorf("%s: %q", name, said)
+				break
+			}
+		}
+	}
+}
