@@ -27,8 +27,8 @@ type lease struct {
 	failed   time.Time // when a renewal last went unanswered
 }
 
-// reconnectTime is how long a node may need to reach an etcd that is back: an attempt by a dead route, a pause, and another attempt.
-const reconnectTime = 3 * pauseMost
+// ReconnectTime is how long a node may need to reach an etcd that is back: an attempt by a dead route, a pause, and another attempt.
+const ReconnectTime = 3 * pauseMost
 
 // note records that etcd has granted or renewed the lease.
 func (l *lease) note(now time.Time, ttl time.Duration) {
@@ -36,7 +36,7 @@ func (l *lease) note(now time.Time, ttl time.Duration) {
 	defer l.mu.Unlock()
 	if l.paused(now, ttl) {
 		if !l.answered.IsZero() {
-			ttl = max(ttl, reconnectTime)
+			ttl = max(ttl, ReconnectTime)
 		}
 		l.allBack = now.Add(ttl)
 	}
@@ -63,7 +63,7 @@ func (l *lease) noteFailure(now time.Time) {
 func (l *lease) reconnected() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.failed.Add(reconnectTime)
+	return l.failed.Add(ReconnectTime)
 }
 
 func (l *lease) set(id clientv3.LeaseID) {

@@ -25,7 +25,7 @@ func TestALeaseIsEndedOnlyIfItIsSilent(t *testing.T) {
 func TestAShortLeaseLeavesTimeToReconnect(t *testing.T) {
 	var l lease
 	now := time.Now()
-	for _, wait := range []time.Duration{leastTTL, reconnectTime} { // after the start, and after an outage
+	for _, wait := range []time.Duration{leastTTL, ReconnectTime} { // after the start, and after an outage
 		now = now.Add(time.Minute)
 		for passed := time.Duration(0); passed <= wait; passed += time.Second {
 			l.note(now.Add(passed), leastTTL)

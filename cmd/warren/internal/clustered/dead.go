@@ -6,11 +6,13 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/store/format"
 )
@@ -23,12 +25,27 @@ const (
 	renewEvery = 500 * time.Millisecond
 	// deadAfter is how long a node must have failed to renew its lease.
 	deadAfter = 2 * time.Second
+	// outageAfter is how long etcd must be silent to count as having been away. Replacing its dead leader takes less.
+	outageAfter = 4 * time.Second
 )
+
+// outages tracks the gaps between this node's renewals. owner: Node.watchLeases
+type outages struct{ answered, ended time.Time }
+
+// renewed records a renewal, and reports whether the other nodes have had time to reconnect since the last outage.
+func (o *outages) renewed(now time.Time) (settled bool) {
+	if !o.answered.IsZero() && now.Sub(o.answered) > outageAfter {
+		o.ended = now
+	}
+	o.answered = now
+	return now.Sub(o.ended) >= etcdmeta.ReconnectTime
+}
 
 // watchLeases renews this node's lease and ends those of dead nodes, until ctx ends.
 func (n *Node) watchLeases(ctx context.Context) {
 	every := time.NewTicker(renewEvery)
 	defer every.Stop()
+	var etcd outages
 	for {
 		select {
 		case <-every.C:
@@ -36,7 +53,7 @@ func (n *Node) watchLeases(ctx context.Context) {
 			return
 		}
 		short, cancel := context.WithTimeout(ctx, deadAfter/2)
-		if v := n.registry.View(); n.metadata.Renew(short) == nil && v.Format >= format.V3 {
+		if v := n.registry.View(); n.metadata.Renew(short) == nil && etcd.renewed(time.Now()) && v.Format >= format.V3 {
 			for id := range v.Alive {
 				if id != n.Self.ID && !n.living.reachable(id) {
 					n.endIfDead(short, v.Nodes[id])
@@ -58,22 +75,39 @@ func (n *Node) endIfDead(ctx context.Context, other membership.Node) {
 	}
 }
 
-// endLeftovers revokes, at a start or reset, the leases that ran out while no node was there to expire them. Another node that still
-// listens keeps its lease for now: etcd may have just returned. If a step fails, the lease is expired later.
+// endLeftovers revokes, at a start or reset, the leases that ran out while no node was there to expire them. If another node still
+// listens, only this node's old lease is revoked: etcd may have just returned, and the rest may only be out of reach from here. If a step
+// fails, the lease is expired later.
 func (n *Node) endLeftovers(ctx context.Context, uuid string) {
 	ctx, cancel := context.WithTimeout(ctx, openLeast)
 	defer cancel()
 	var checks sync.WaitGroup
 	v := n.registry.View()
+	watched := sync.OnceValue(func() bool { return anotherListens(v, uuid) })
 	for id := range v.Alive {
 		checks.Go(func() {
 			key, of := membership.AliveKey(id), v.Nodes[id]
-			if n.nodesPart.Overdue(ctx, key) && (of.UUID == uuid || !listens(of.Address)) && n.nodesPart.EndLease(ctx, key, time.Second) {
+			if n.nodesPart.Overdue(ctx, key) && (of.UUID == uuid || !watched()) && n.nodesPart.EndLease(ctx, key, time.Second) {
 				_ = errors.Join(n.nodesPart.CatchUp(ctx), n.metadata.Store.CatchUp(ctx))
 			}
 		})
 	}
 	checks.Wait()
+}
+
+// anotherListens reports whether a node with a lease, other than the given one, accepts connections.
+func anotherListens(v *membership.View, uuid string) bool {
+	var found atomic.Bool
+	var dials sync.WaitGroup
+	for id := range v.Alive {
+		dials.Go(func() {
+			if of := v.Nodes[id]; of.UUID != uuid && listens(of.Address) {
+				found.Store(true)
+			}
+		})
+	}
+	dials.Wait()
+	return found.Load()
 }
 
 // nodesExpire reports whether all nodes expire each other's leases, as they do from format.V3 on. For a new cluster it anticipates adopt.
