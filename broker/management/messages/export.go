@@ -37,6 +37,8 @@ type exportPart struct {
 	Lines []byte `json:"lines"`
 	Next  string `json:"next"` // where to continue, "" at the end
 	Last  uint64 `json:"last"`
+	// Unreadable means that the leader cannot read a message. An error would reach another node as no answer.
+	Unreadable bool `json:"unreadable,omitempty"`
 }
 
 // Knowing implements cluster.Search.
@@ -67,6 +69,8 @@ func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 		}
 		if part, err = cluster.AtFollower(ctx, q.askExport, one.Group, asked); q.Nodes.Era(one.Group) != era {
 			return part, errNewEra
+		} else if part.Unreadable {
+			return part, errUnexported
 		} else if err == nil {
 			asked.From, asked.Last = part.Next, part.Last
 		}
@@ -116,7 +120,10 @@ func (s *API) exportHere(ctx context.Context, asked exportAsked) (part exportPar
 	}
 	if err = errors.Join(err, search.Why); err != nil {
 		s.Logger.Error().Err(err).Str("queue", one.Name).Msg("messages cannot be exported, because one of them cannot be read")
-		return part, errUnexported
+		if search.Follows { // the leader's copy may be intact
+			return part, errUnexported
+		}
+		return exportPart{Unreadable: true}, nil
 	}
 	part.Lines, part.Next = lines.Bytes(), next(search)
 	return part, nil
@@ -124,7 +131,7 @@ func (s *API) exportHere(ctx context.Context, asked exportAsked) (part exportPar
 
 var errUnexported = &api.Failure{
 	Status: http.StatusInternalServerError, Kind: "unreadable",
-	Reason: "a message of the queue cannot be read; the log has more, and warren store export writes those that can be read",
+	Reason: "a message of the queue cannot be read; its leader's log has more, and warren store export writes those that can be read",
 }
 
 var errNewEra = &api.Failure{
