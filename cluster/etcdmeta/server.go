@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -269,6 +270,9 @@ var ignoredWarnings = []string{
 	"Failed to detect schema version", "failed to update storage version",
 }
 
+// listenerClosed matches the errors with which etcd's servers end at every stop.
+var listenerClosed = regexp.MustCompile(`^(mux: (server|listener) closed|grpc: the server has been stopped|http: Server closed|accept .*: use of closed network connection)$`)
+
 // fieldMax is how many bytes of a field are logged: etcd quotes a slow request in full, and one may have megabytes.
 const fieldMax = 1000
 
@@ -276,18 +280,21 @@ func (c zapCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	if slices.ContainsFunc(ignoredWarnings, func(known string) bool { return strings.HasPrefix(e.Message, known) }) {
 		return nil
 	}
-	event := c.logger.Warn()
-	if e.Level > zapcore.WarnLevel {
-		event = c.logger.Error()
-	}
 	all := zapcore.NewMapObjectEncoder()
 	for _, f := range fields {
 		f.AddTo(all)
+	}
+	if text, is := all.Fields["error"].(string); is && listenerClosed.MatchString(text) {
+		return nil
 	}
 	for name, value := range all.Fields {
 		if text, is := value.(string); is && len(text) > fieldMax {
 			all.Fields[name] = strings.ToValidUTF8(text[:fieldMax], "") + "..."
 		}
+	}
+	event := c.logger.Warn()
+	if e.Level > zapcore.WarnLevel {
+		event = c.logger.Error()
 	}
 	event.Fields(all.Fields).Str("from", "etcd").Msg(e.Message)
 	return nil

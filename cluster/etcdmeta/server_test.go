@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -105,5 +107,25 @@ func TestASlowRequestIsLoggedInAShortLine(t *testing.T) {
 	zap.New(zapCore{zerolog.New(&log)}).Warn("apply request took too long", zap.Stringer("request", request), zap.String("prefix", "short"))
 	if line := log.String(); len(line) > 2*fieldMax || !strings.Contains(line, `"request":"txn:<ü`) || !strings.Contains(line, `ü..."`) || !strings.Contains(line, `"short"`) {
 		t.Errorf("%d bytes: %.2000s", len(line), line)
+	}
+}
+
+// TestAStopLogsNoError but a listener that fails does.
+func TestAStopLogsNoError(t *testing.T) {
+	var logged atomic.Int32
+	s := &server{t: t, options: memberOptions(t, "one")}
+	s.options.Logger = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, level zerolog.Level, _ string) {
+		if level == zerolog.ErrorLevel {
+			logged.Add(1)
+		}
+	}))
+	s.start()
+	s.stop()
+	if n := logged.Load(); n != 0 {
+		t.Fatalf("%d errors are logged", n)
+	}
+	zap.New(zapCore{s.options.Logger}).Error("setting up serving from embedded etcd failed.", zap.Error(syscall.EMFILE))
+	if logged.Load() != 1 {
+		t.Error("the failure is not logged")
 	}
 }
