@@ -133,7 +133,7 @@ func (q *request) recoverGroup() (*api.Answer, error) {
 		return nil, api.BadRequest(fmt.Sprintf("no running node has a copy of group %d, and %s is down: start it, or see give_up_group", g.id, l.words))
 	case !q.Asked("force"):
 		return nil, api.BadRequest(fmt.Sprintf("group %d would go on with what %s has, up to entry %d, and without %s: confirmed messages "+
-			"that only the others had are lost, also if these come back. If they are lost for good, say so: --force, or force=true", g.id, kept, l.last, l.words))
+			"that only the others had are lost, also if these come back. If they are stopped and lost for good, say so: --force, or force=true", g.id, kept, l.last, l.words))
 	}
 	if err := q.Nodes.Renew(q.Context(), g.id, l.best, l.gone); err != nil {
 		return nil, api.Wrong(err)
@@ -154,7 +154,7 @@ func (q *request) giveUpGroup() (*api.Answer, error) {
 		return nil, api.BadRequest(fmt.Sprintf("%s has a copy of group %d: see recover_group", names(l.best), g.id))
 	case !q.Asked("force"):
 		return nil, api.BadRequest(fmt.Sprintf("group %d would begin anew with nothing, and without %s: all messages in its queues are lost, also if "+
-			"these nodes come back. If they are lost for good, say so: --force, or force=true", g.id, cmp.Or(l.words, "what it had")))
+			"these nodes come back. If they are stopped and lost for good, say so: --force, or force=true", g.id, cmp.Or(l.words, "what it had")))
 	}
 	if err := q.Nodes.Renew(q.Context(), g.id, 0, l.gone); err != nil {
 		return nil, api.Wrong(err)
