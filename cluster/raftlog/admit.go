@@ -62,6 +62,7 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 		if message.GetReject() && message.GetRejectHint() == 0 {
 			return m.maySendSnapshot(from)
 		}
+		return !m.answersEarlierTerm(message)
 	case raftpb.MsgHeartbeatResp:
 		m.worker.disk.hear(message)
 		if started := !message.GetReject(); started != m.serves[from] {
@@ -85,6 +86,12 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 		}
 	}
 	return true
+}
+
+// answersEarlierTerm reports whether an append response only tells a term that is known here. Members answer so to messages of an earlier
+// term, which a full link delays. If their sender leads again, raft would conclude that the member's log is empty, and send a snapshot.
+func (m *member) answersEarlierTerm(response *raftpb.Message) bool {
+	return !response.GetReject() && response.GetIndex() == 0 && m.log.compacted.index > 0 && response.GetTerm() <= m.log.hard.Term
 }
 
 // maySendSnapshot reports whether raft may learn that a member's log is empty, which makes it send a snapshot. It may not while a

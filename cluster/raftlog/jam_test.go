@@ -68,3 +68,35 @@ func TestALeaderIsElectedOverFullLinks(t *testing.T) {
 	}
 	must(t, p.stage.end())
 }
+
+// TestALateAppendOfAnEarlierTermCostsNoSnapshot when its sender leads again.
+func TestALateAppendOfAnEarlierTermCostsNoSnapshot(t *testing.T) {
+	p := ledByTheFirst(t)
+	s, leader := p.stage, p.stage.actors[1]
+	term := leader.member.term
+	s.link(2, 3)
+	s.link(3, 2)
+	p.jam(true)
+	must(t, leader.propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: 1}, Data: []byte("slow")}))
+	for leader.member.leading { // it hears nobody
+		must(t, leader.tick())
+	}
+	s.link(1, 2).messages = nil // with its request to take over
+	leader.member.campaign()
+	p.runJammed(heartbeatTicks)
+	if !leader.member.leading || leader.member.term == term {
+		t.Fatalf("it is not elected again:\n%s", p.status())
+	}
+	next := leader.member.progress()[3].Next
+	p.jam(false)
+	must(t, s.carry(1, 3, 1))
+	must(t, s.carry(3, 1, 1<<20))
+	if now := leader.member.progress()[3]; now.Next != next {
+		t.Errorf("the next entry for the member was %d, and now: %v", next, &now)
+	}
+	must(t, p.run(2*heartbeatTicks))
+	if s.actors[3].machine.state.Count != 1 {
+		t.Errorf("it has not got the entry:\n%s", p.status())
+	}
+	must(t, s.end())
+}
