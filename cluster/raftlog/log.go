@@ -34,6 +34,7 @@ type raftLog struct {
 	bytes      int             // of recent
 	handed     uint64          // raft has passed the entries up to here on to be applied
 	read       uint64          // bytes of entries that were read from the disk
+	reread     reread          // what raft is likely to ask for again
 	wanted     bool            // raft asked for a snapshot, and none was usable
 	unreadable uint64          // the last entry that was found damaged
 	damaged    func(error)     // is called for such damage
@@ -150,7 +151,7 @@ func (l *raftLog) append(list []*raftpb.Entry) {
 	first := list[0].GetIndex()
 	for n := len(l.recent); n > 0 && l.recent[n-1].GetIndex() >= first; n-- {
 		l.bytes -= len(l.recent[n-1].GetData())
-		l.recent = l.recent[:n-1]
+		l.recent[n-1], l.recent = nil, l.recent[:n-1]
 	}
 	if first > l.last+1 {
 		bug("entry %d does not follow %d", first, l.last)
@@ -217,6 +218,11 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if hi > l.last+1 {
 		return nil, raft.ErrUnavailable
 	}
+	if e := l.reread.oversize(lo, hi, maxSize); e != nil {
+		if hi = e.GetIndex(); lo == hi {
+			return []*raftpb.Entry{e}, nil
+		}
+	}
 	var list []*raftpb.Entry
 	size := uint64(0)
 	add := func(e *raftpb.Entry) bool {
@@ -228,7 +234,7 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		return true
 	}
 	if first := l.recentFirst(); lo < first {
-		err := l.entries.Range(lo, min(hi, first), func(e entries.Entry) bool { return add(toRaft(e)) })
+		err := l.entries.Range(lo, min(hi, first), func(e entries.Entry) bool { return add(l.noteRead(toRaft(e), maxSize)) })
 		l.read += size
 		if err != nil {
 			return nil, l.readError(lo+uint64(len(list)), err)
@@ -266,8 +272,13 @@ func (l *raftLog) Term(i uint64) (uint64, error) {
 		return l.head.Term, nil
 	case i >= l.recentFirst():
 		return l.recent[i-l.recentFirst()].GetTerm(), nil
+	case i == l.reread.index:
+		return l.reread.term, nil
 	}
 	e, err := l.entries.Get(i)
+	if err == nil && i <= l.handed {
+		l.reread.index, l.reread.term = i, e.Term
+	}
 	return e.Term, l.readError(i, err)
 }
 

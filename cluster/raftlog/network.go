@@ -81,6 +81,7 @@ func (w *worker) tick(passed uint64) {
 		if m.closed {
 			continue
 		}
+		m.log.reread.tick()
 		if w.ticks%viewTicks == 0 {
 			m.askIfMember(&r)
 		}
