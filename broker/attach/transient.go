@@ -33,6 +33,9 @@ func (c *Client) Lives(nodes map[uint64]uint64) {
 	}
 }
 
+// Dead reports whether the group has died with its node, which is not back.
+func (c *Client) Dead() bool { return c.dead }
+
 // groupLost answers everything that a session has pending with a dead group, and restarts its batch numbers.
 func (s *session) groupLost(id uint64) (events []group.Event) {
 	add := func(e queue.Effect) {

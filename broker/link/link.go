@@ -69,6 +69,7 @@ type Links struct {
 	mu       sync.Mutex        // guards what follows, and changes of ways
 	lives    map[uint64]uint64 // the current life of each live node; nil: not reported yet
 	met      map[uint64]uint64 // the first life of each that this node has seen
+	epoch    uint64            // the highest of the routes that were dropped
 	running  context.Context   // cancelled by Close
 	stop     context.CancelFunc
 	searches sync.WaitGroup
@@ -115,12 +116,17 @@ func (l *Links) way(id uint64) *groupLink {
 	if w := l.known(id); w != nil {
 		return w
 	}
+	return l.makeWay(id)
+}
+
+// makeWay is way under the lock, so that it never returns a link that is being dropped.
+func (l *Links) makeWay(id uint64) *groupLink {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := maps.Clone(*l.ways.Load())
-	if w := all[id]; w != nil || l.running.Err() != nil {
+	if w := l.known(id); w != nil || l.running.Err() != nil {
 		return w
 	}
+	all := maps.Clone(*l.ways.Load())
 	w := &groupLink{newRoute(l, id), newHost(l, id)}
 	w.client.Lives(l.lives) // the client is not shared yet, and this causes no actions
 	all[id] = w
@@ -235,6 +241,7 @@ func (l *Links) Lives(nodes map[uint64]uint64) {
 	for node, life := range nodes {
 		if _, met := l.met[node]; !met {
 			l.met[node] = life
+			l.dropDead()
 		}
 	}
 	l.mu.Unlock()
@@ -244,6 +251,20 @@ func (l *Links) Lives(nodes map[uint64]uint64) {
 		}
 	}
 	l.routes(func(c *attach.Client) { c.Lives(nodes) })
+}
+
+// dropDead drops the unused links to the transient groups of dead nodes. It is called for each new node, since nodes that replace each
+// other would leave ever more of them. The caller holds mu.
+func (l *Links) dropDead() {
+	all := maps.Clone(*l.ways.Load())
+	maps.DeleteFunc(all, func(_ uint64, w *groupLink) bool {
+		epoch, dropped := w.retire()
+		if dropped {
+			l.epoch = max(l.epoch, epoch)
+		}
+		return dropped
+	})
+	l.ways.Store(&all)
 }
 
 // Met reports whether this node has seen alive the life of a node that had the given session number. If that life has ended since, the
@@ -275,7 +296,7 @@ type RouteStatus struct {
 func (l *Links) RouteStatuses() (list []RouteStatus) {
 	ways := *l.ways.Load()
 	for _, id := range slices.Sorted(maps.Keys(ways)) {
-		if s := ways[id].status(); s.Epoch > l.First || s.Sessions > 0 || s.Refuses {
+		if s, used := ways[id].statusIfUsed(); used {
 			list = append(list, RouteStatus{id, s})
 		}
 	}

@@ -22,11 +22,16 @@ type route struct {
 	client *attach.Client
 	share  atomic.Int64
 	timers [attach.Timers]func() bool // their stop functions; owner: the goroutine that carries out actions
+
+	// guarded by mu; see Links.dropDead
+	retired bool // it is not reported while its group is dead
+	dropped bool // it passes batches on to its successor
 }
 
+// newRoute makes the route to a group. The caller holds Links.mu.
 func newRoute(l *Links, id uint64) *route {
 	r := &route{links: l, group: id}
-	o := attach.Options{Group: id, Node: l.Node, EpochFloor: l.First, Patience: l.Patience, Backlog: l.Backlog}
+	o := attach.Options{Group: id, Node: l.Node, EpochFloor: max(l.First, l.epoch), Patience: l.Patience, Backlog: l.Backlog}
 	if l.Owner != nil {
 		o.Owner = l.Owner(id)
 	}
@@ -55,6 +60,13 @@ func (r *route) Share() int { return int(r.share.Load()) }
 // Propose implements dispatch.Handle.
 func (r *route) Propose(b oplog.Batch) error {
 	r.mu.Lock()
+	if r.dropped {
+		r.mu.Unlock()
+		if next := r.links.makeWay(r.group); next != nil {
+			return next.Propose(b)
+		}
+		return oplog.ErrClosed
+	}
 	said, err := r.client.Propose(b, r.links.Upgrade.Format() >= format.V3)
 	r.end()
 	if len(said) > 0 {
@@ -91,6 +103,27 @@ func (r *route) status() attach.ClientStatus {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.client.Status()
+}
+
+// statusIfUsed returns the status, and whether the route counts as used.
+func (r *route) statusIfUsed() (s attach.ClientStatus, used bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.retired && r.client.Dead() {
+		return s, false
+	}
+	s = r.client.Status()
+	return s, s.Epoch > r.client.EpochFloor || s.Sessions > 0 || s.Refuses
+}
+
+// retire marks the route if its group is dead. It is dropped unless it has sessions, whose batch numbers it must know if the node returns.
+func (r *route) retire() (epoch uint64, dropped bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.client.Status()
+	r.retired = r.client.Dead()
+	r.dropped = r.retired && s.Sessions == 0
+	return s.Epoch, r.dropped
 }
 
 func (r *route) close() {

@@ -56,3 +56,51 @@ func TestANodeThatIsBackBeforeAnybodySawItGo(t *testing.T) {
 	s.publish(id, 2, 2)
 	s.until("another confirm", func() bool { return len(s.confirmed) == 2 && s.applied == 3 })
 }
+
+// TestRoutesToReplacedNodesDoNotPileUp: every stateless frontend is a new node, with transient groups of its own.
+func TestRoutesToReplacedNodesDoNotPileUp(t *testing.T) {
+	w := newWorld(t, func(env *Env) { env.Owner = func(id uint64) uint64 { return id } })
+	l := w.links[4]
+	for node := uint64(10); node < 30; node++ {
+		l.Lives(map[uint64]uint64{1: 1, 4: 1, node: 1})
+		l.Lives(map[uint64]uint64{1: 1, 4: 1})
+		s := w.session(4, 100)
+		s.hand = l.way(node).route
+		s.publish(1, 1, 1)
+	}
+	if n := len(l.RouteStatuses()); n != 1 {
+		t.Errorf("%d routes are reported", n)
+	}
+	w.inboxes[4].Remove(100)
+	l.Lives(map[uint64]uint64{1: 1, 4: 1, 30: 1})
+	if n := len(*l.ways.Load()); n != 1 {
+		t.Errorf("%d routes are kept", n)
+	}
+}
+
+// TestANodeIsBackAfterAnotherHasJoined: handles from before reach it, and no epoch is used twice.
+func TestANodeIsBackAfterAnotherHasJoined(t *testing.T) {
+	for name, used := range map[string]bool{"a route in use": true, "a dropped route": false} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, func(env *Env) { env.Owner = func(uint64) uint64 { return 1 } })
+			id, l := w.declare("q"), w.links[4]
+			l.Lives(map[uint64]uint64{1: 1, 4: 1})
+			s := w.session(4, 100)
+			s.publish(id, 1, 1)
+			s.until("a confirm", func() bool { return s.applied == 1 })
+			if !used {
+				w.inboxes[4].Remove(100)
+				s = w.session(4, 101)
+			}
+			epoch := w.standing(4).Epoch
+			l.Lives(map[uint64]uint64{4: 1})
+			l.Lives(map[uint64]uint64{2: 1, 4: 1})
+			l.Lives(map[uint64]uint64{1: 1, 2: 1, 4: 1})
+			s.publish(id, 2, 2)
+			s.until("an answer", func() bool { return s.confirmed[2] == 1 })
+			if now := w.standing(4).Epoch; s.refused != 0 || now <= epoch {
+				t.Errorf("%d refused, epoch %d after %d", s.refused, now, epoch)
+			}
+		})
+	}
+}
