@@ -35,6 +35,14 @@ func (b *busy) add(r *Rate) {
 	b.list = append(b.list, r)
 }
 
+// adopt starts tracking the demand for a bucket that clients may already wait for.
+func (b *busy) adopt(r *Rate) {
+	r.mu.Lock()
+	r.busy, r.listed = b, true
+	r.mu.Unlock()
+	b.add(r)
+}
+
 func (b *busy) take() []*Rate {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -98,6 +106,11 @@ func (r *Rates) Divide(node, life uint64) {
 	defer r.mu.Unlock()
 	if r.division == nil {
 		r.division = shares.New(node, life)
+		for k, rate := range r.all {
+			if !k.What.Stored() {
+				r.busy.adopt(rate)
+			}
+		}
 		r.join()
 	}
 }

@@ -164,3 +164,17 @@ func TestTheShareOfADeadNodeStopsNobody(t *testing.T) {
 		want("when the other is back", 0)
 	})
 }
+
+// TestDemandIsTrackedOnlyWhileLimitsAreShared: on a broker alone nobody empties the list, which would keep the buckets of deleted queues.
+func TestDemandIsTrackedOnlyWhileLimitsAreShared(t *testing.T) {
+	var r Rates
+	rate := r.add(Key{}, "whole", 10)
+	rate.Take(time.Now(), 100)
+	if n := len(r.busy.list); n != 0 {
+		t.Errorf("%d buckets are listed on a broker alone", n)
+	}
+	r.Divide(1, 1)
+	if n := len(r.busy.list); n != 1 {
+		t.Errorf("%d buckets are listed, and a client waits for one", n)
+	}
+}

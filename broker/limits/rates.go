@@ -135,7 +135,7 @@ func (r *Rates) add(k Key, whole string, limit int64) *Rate {
 	rate := NewRate(k, limit)
 	if rate.whole = whole; k.What.Stored() {
 		rate.kept = r.total[whole]
-	} else {
+	} else if r.division != nil { // otherwise nobody empties the list
 		rate.busy = &r.busy
 	}
 	rate.set(limit, r.share(whole))
