@@ -50,7 +50,7 @@ func newTriangle(t *testing.T, broken dialer) *triangle {
 	h := &handler{t: t, heard: make(chan noted, 1<<16)}
 	x.first = &node{handler: h, Transport: New(Options{Node: 1, Cluster: "c", Handler: h, Logger: zerolog.Nop(), Dial: x.dial})}
 	t.Cleanup(x.first.Close)
-	x.first.Peer(2, x.second.address)
+	x.first.Peer(2, "", x.second.address)
 	x.first.wait("found", Raft)
 	return x
 }
@@ -100,9 +100,9 @@ func TestABrokenLinkIsBypassed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			x := newTriangle(t, broken)
-			x.second.Peer(3, x.third.address)
+			x.second.Peer(3, "", x.third.address)
 			x.second.wait("found", Raft)
-			x.first.Peer(3, x.third.address)
+			x.first.Peer(3, "", x.third.address)
 			x.reaches(t, map[uint64]uint64{3: 2})
 			x.mend()
 			x.first.wait("lost", Raft)
@@ -115,8 +115,8 @@ func TestABrokenLinkIsBypassed(t *testing.T) {
 func TestABypassStaysWhileTheLinkIsBroken(t *testing.T) {
 	t.Parallel()
 	x := newTriangle(t, brokenLinks["taken and closed"])
-	x.second.Peer(3, x.third.address)
-	x.first.Peer(3, x.third.address)
+	x.second.Peer(3, "", x.third.address)
+	x.first.Peer(3, "", x.third.address)
 	x.reaches(t, map[uint64]uint64{3: 2})
 	x.staysBypassed(t)
 }
@@ -160,9 +160,9 @@ func TestALinkThatLosesLargePacketsIsBypassed(t *testing.T) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", x.third.address)
 		return &narrow{Conn: conn}, err
 	})
-	x.second.Peer(3, x.third.address)
+	x.second.Peer(3, "", x.third.address)
 	x.second.wait("found", Raft)
-	x.first.Peer(3, x.third.address)
+	x.first.Peer(3, "", x.third.address)
 	x.first.wait("found", Raft)
 	if err := x.first.Send(3, Raft, make([]byte, 1<<20)); err != nil {
 		t.Fatal(err)
@@ -178,9 +178,9 @@ func TestALinkThatLosesLargePacketsIsBypassed(t *testing.T) {
 // TestWhoIsConnectedTo: a node carries connections only to a peer that it hears, and not through yet another.
 func TestWhoIsConnectedTo(t *testing.T) {
 	x := newTriangle(t, brokenLinks["refused"])
-	x.second.Peer(3, x.third.address)
-	x.second.Peer(4, echo(t)) // something listens, and it is no node
-	x.first.Peer(3, x.third.address)
+	x.second.Peer(3, "", x.third.address)
+	x.second.Peer(4, "", echo(t)) // something listens, and it is no node
+	x.first.Peer(3, "", x.third.address)
 	x.reaches(t, map[uint64]uint64{3: 2})
 	x.mend()
 	for _, c := range []struct {

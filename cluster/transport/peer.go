@@ -27,6 +27,7 @@ import (
 type peer struct {
 	transport *Transport
 	node      uint64
+	identity  string
 	address   string
 	ctx       context.Context
 	stop      context.CancelFunc
@@ -49,10 +50,11 @@ const (
 // unknownLanePause is the retry interval for a lane that the peer does not know.
 const unknownLanePause = time.Second
 
-func newPeer(t *Transport, node uint64, address string) *peer {
-	p := &peer{transport: t, node: node, address: address, back: make(chan struct{}, 1)}
+func newPeer(t *Transport, node uint64, identity, address string) *peer {
+	p := &peer{transport: t, node: node, identity: identity, address: address, back: make(chan struct{}, 1)}
 	p.ctx, p.stop = context.WithCancel(metadata.NewOutgoingContext(t.ctx, metadata.Pairs(
-		headerNode, strconv.FormatUint(t.Node, 10), headerCluster, t.Cluster, headerTo, strconv.FormatUint(node, 10), headerProtocol, t.protocol, headerKnows, strconv.FormatUint(uint64(format.Newest), 10),
+		headerNode, strconv.FormatUint(t.Node, 10), headerCluster, t.Cluster, headerTo, strconv.FormatUint(node, 10), headerIdentity, identity,
+		headerProtocol, t.protocol, headerKnows, strconv.FormatUint(uint64(format.Newest), 10),
 	)))
 	for i := range p.lanes {
 		p.lanes[i].init(t.LaneBytes)
@@ -119,10 +121,11 @@ func (p *peer) close() {
 
 // Headers of every stream.
 const (
-	headerNode    = "warren-node"
-	headerCluster = "warren-cluster"
-	headerLane    = "warren-lane"
-	headerTo      = "warren-to" // the intended node: another may have taken over its address
+	headerNode     = "warren-node"
+	headerCluster  = "warren-cluster"
+	headerLane     = "warren-lane"
+	headerTo       = "warren-to"          // the intended node: another may have taken over its address
+	headerIdentity = "warren-to-identity" // of the intended node. Nodes of the first release send none
 )
 
 // run keeps a lane open until the peer is closed.

@@ -65,7 +65,7 @@ func speaker(t *testing.T, id uint64, protocol string) (*node, *journal) {
 func TestNodesOfDifferentProtocols(t *testing.T) {
 	a, logA := speaker(t, 1, "1")
 	b, logB := speaker(t, 2, "2")
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	logA.await("node 1 speaks protocol 1 between nodes, and node 2 protocol 2: they do not hear each other")
 	logB.await(`"peer":1,"message":"a node is refused"`)
 	if err := a.Send(2, Raft, []byte("x")); !errors.Is(err, ErrDropped) {
@@ -77,7 +77,7 @@ func TestNodesOfDifferentProtocols(t *testing.T) {
 		t.Errorf("a stream: %v", err)
 	}
 	c, _ := speaker(t, 3, "1")
-	a.Peer(3, c.address)
+	a.Peer(3, "", c.address)
 	if n := a.wait("found", Raft); n.from != 3 {
 		t.Errorf("node %d was found", n.from)
 	}

@@ -33,6 +33,9 @@ func (t *Transport) identify(stream grpc.ServerStream) (node uint64, lane Lane, 
 	if to := get(headerTo); to != strconv.FormatUint(t.Node, 10) {
 		return 0, 0, status.Errorf(codes.FailedPrecondition, "this is node %d, not %s", t.Node, to)
 	}
+	if to := get(headerIdentity); to != "" && to != t.Identity {
+		return 0, 0, status.Errorf(codes.FailedPrecondition, "this is node %d of another cluster", t.Node)
+	}
 	if node, err = strconv.ParseUint(get(headerNode), 10, 64); err != nil {
 		return 0, 0, status.Error(codes.InvalidArgument, "the stream does not say which node it is of")
 	}

@@ -133,7 +133,7 @@ func TestAPeerThatVanishesIsLost(t *testing.T) {
 		}})
 	t.Cleanup(a.Close)
 	b := newSilent(t, 2*time.Second)
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	h.wait("found", Raft)
 	if err := a.Send(2, Raft, []byte("x")); err != nil {
 		t.Fatal(err)
@@ -213,7 +213,7 @@ func TestAPeerWithNothingToSayIsNotLost(t *testing.T) {
 		}})
 	t.Cleanup(a.Close)
 	b := newSilent(t, time.Second)
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	h.wait("found", Raft)
 	for range 12 * int(lanes) / 2 { // more than one silence
 		select {

@@ -35,7 +35,7 @@ func echo(t *testing.T) string {
 // TestAConnectionThroughAnother carries bytes both ways, and ends on both sides. Who does not relay connections says so.
 func TestAConnectionThroughAnother(t *testing.T) {
 	a, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	a.wait("found", Raft)
 	if _, err := a.Through(t.Context(), 2, "there"); err == nil || !strings.Contains(err.Error(), "does not relay connections") {
 		t.Errorf("through a node that does not relay connections: %v", err)
@@ -50,7 +50,7 @@ func TestAConnectionThroughAnother(t *testing.T) {
 		conn, err := net.Dial("tcp", at)
 		return ending{conn, ended}, err
 	}
-	a.Peer(3, c.address)
+	a.Peer(3, "", c.address)
 	a.wait("found", Raft)
 	if _, err := a.Through(t.Context(), 3, "elsewhere"); err == nil || !strings.Contains(err.Error(), io.ErrNoProgress.Error()) {
 		t.Errorf("to where the peer does not connect: %v", err)

@@ -57,7 +57,9 @@ type Handler interface {
 type Options struct {
 	Node    uint64 // id of this node
 	Cluster string // nodes of different clusters do not talk
-	Handler Handler
+	// Identity tells this node from those with the same number in other clusters, which may have the same name and CA.
+	Identity string
+	Handler  Handler
 	// TLS is used to listen and to dial; nil: unencrypted. It must verify that a peer belongs to the cluster.
 	TLS *tls.Config
 	// Doors serve the listener's connections that are not for messages, by ALPN name. They need TLS.
@@ -137,17 +139,17 @@ func (t *Transport) Listen(l net.Listener) {
 	})
 }
 
-// Peer registers a node and its address. If the address has changed, the connection is replaced.
-func (t *Transport) Peer(node uint64, address string) {
+// Peer registers a node with its identity and address. If one has changed, the connection is replaced.
+func (t *Transport) Peer(node uint64, identity, address string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p := t.peers[node]; p != nil {
-		if p.address == address {
+		if p.identity == identity && p.address == address {
 			return
 		}
 		p.close()
 	}
-	p := newPeer(t, node, address)
+	p := newPeer(t, node, identity, address)
 	t.peers[node] = p
 	for lane := range lanes {
 		t.runs.Go(func() { p.run(lane) })

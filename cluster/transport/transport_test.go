@@ -78,7 +78,7 @@ type node struct {
 func newNode(t testing.TB, id uint64, cluster, address string) *node {
 	t.Helper()
 	h := &handler{t: t, heard: make(chan noted, 1<<20)}
-	n := &node{Transport: New(Options{Node: id, Cluster: cluster, Handler: h, Logger: zerolog.Nop()}), handler: h}
+	n := &node{Transport: New(Options{Node: id, Cluster: cluster, Identity: t.Name(), Handler: h, Logger: zerolog.Nop()}), handler: h}
 	var l net.Listener
 	var err error
 	for deadline := time.Now().Add(patience); ; { // the port of a node that has just ended may not be free yet
@@ -97,7 +97,7 @@ func newNode(t testing.TB, id uint64, cluster, address string) *node {
 
 func TestMessagesArriveInOrder(t *testing.T) {
 	a, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	a.wait("found", Raft)
 	const n = 20_000
 	for i := range n {
@@ -120,7 +120,7 @@ func TestMessagesArriveInOrder(t *testing.T) {
 // TestABurst: many messages at once, and a large one, are more than is sent as one piece.
 func TestABurst(t *testing.T) {
 	a, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	a.wait("found", Raft)
 	var sizes []int
 	for range 80 {
@@ -142,7 +142,7 @@ func TestABurst(t *testing.T) {
 
 func TestLanesArePartedAndEmptyMessagesArrive(t *testing.T) {
 	a, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	for lane := range lanes {
 		a.wait("found", lane)
 		if err := a.Send(2, lane, nil); err != nil {
@@ -157,7 +157,7 @@ func TestLanesArePartedAndEmptyMessagesArrive(t *testing.T) {
 // TestAPeerThatEndsIsLostAtOnce, and found when it is there again.
 func TestAPeerThatEndsIsLostAtOnce(t *testing.T) {
 	a, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	a.wait("found", Calls)
 	b.Transport.Close()
 	a.wait("lost", Calls)
@@ -178,7 +178,7 @@ func TestAPeerThatEndsIsLostAtOnce(t *testing.T) {
 
 func TestNodesOfOtherClustersAreNotHeard(t *testing.T) {
 	a, b := newNode(t, 1, "one", "127.0.0.1:0"), newNode(t, 2, "other", "127.0.0.1:0")
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	err := a.Transport.Stream(2, func(w io.Writer) error { _, err := w.Write([]byte("x")); return err })
 	if err == nil || !strings.Contains(err.Error(), `of cluster "other", not of "one"`) {
 		t.Errorf("%v", err)
@@ -191,7 +191,7 @@ func TestNodesOfOtherClustersAreNotHeard(t *testing.T) {
 // TestAnotherNodeAtTheAddress is not taken for the one that is meant: that one lost its directory, and this one took its place.
 func TestAnotherNodeAtTheAddress(t *testing.T) {
 	a, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 3, "c", "127.0.0.1:0")
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	err := a.Transport.Stream(2, func(w io.Writer) error { _, err := w.Write([]byte("x")); return err })
 	if err == nil || !strings.Contains(err.Error(), "this is node 3, not 2") {
 		t.Errorf("%v", err)
@@ -201,9 +201,21 @@ func TestAnotherNodeAtTheAddress(t *testing.T) {
 	}
 }
 
+// TestTheSameNumberInAnotherCluster is not taken for the node that is meant. A node of the first release names no identity, and is heard.
+func TestTheSameNumberInAnotherCluster(t *testing.T) {
+	a, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
+	b.stream = func(_ uint64, r io.Reader) error { _, err := io.ReadAll(r); return err }
+	for identity, heard := range map[string]bool{"another": false, b.Identity: true, "": true} {
+		a.Peer(b.Node, identity, b.address)
+		if err := a.Transport.Stream(2, func(io.Writer) error { return nil }); (err == nil) != heard {
+			t.Errorf("to %q: %v", identity, err)
+		}
+	}
+}
+
 func TestStreams(t *testing.T) {
 	a, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
-	a.Peer(2, b.address)
+	a.Peer(2, "", b.address)
 	long := bytes.Repeat([]byte("0123456789abcdef"), 200_000)
 	var got []byte
 	b.stream = func(from uint64, r io.Reader) (err error) {
@@ -244,7 +256,7 @@ func BenchmarkSend(b *testing.B) {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			to := newNode(b, 2, "c", "127.0.0.1:0")
 			from := newNode(b, 1, "c", "127.0.0.1:0")
-			from.Peer(2, to.address)
+			from.Peer(2, "", to.address)
 			from.wait("found", Raft)
 			data := make([]byte, size)
 			b.SetBytes(int64(size))
@@ -288,7 +300,7 @@ func TestAMessageLargerThanALane(t *testing.T) {
 
 // TestALaneTakesWhatItIsMadeFor: a backlog that is handed to a new leader at once would break the connection each time.
 func TestALaneTakesWhatItIsMadeFor(t *testing.T) {
-	p := newPeer(&Transport{Options: Options{LaneBytes: 4 * laneMax}, ctx: t.Context()}, 2, "127.0.0.1:1")
+	p := newPeer(&Transport{Options: Options{LaneBytes: 4 * laneMax}, ctx: t.Context()}, 2, "", "127.0.0.1:1")
 	defer p.close()
 	l, message := &p.lanes[Calls], [][]byte{make([]byte, 1<<20)}
 	l.set(true)
@@ -329,7 +341,7 @@ func TestAfter(t *testing.T) {
 func TestAnOldConnectionDoesNotOvertake(t *testing.T) {
 	old, next, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
 	for _, a := range []*node{old, next} {
-		a.Peer(2, b.address)
+		a.Peer(2, "", b.address)
 		a.wait("found", Calls)
 	}
 	if err := next.Send(2, Calls, []byte("second")); err != nil {

@@ -158,7 +158,7 @@ func (n *Node) open(ctx context.Context) error {
 		return errors.Join(err, l.Close())
 	}
 	n.living = newLiveness(n.Self.ID)
-	network := transport.Options{Node: n.Self.ID, Cluster: n.Prefix, Handler: handler{n}, TLS: n.TLS, Connect: n.connect, LaneBytes: 4 * n.Backlog, Logger: n.Logger}
+	network := transport.Options{Node: n.Self.ID, Cluster: n.Prefix, Identity: uuid, Handler: handler{n}, TLS: n.TLS, Connect: n.connect, LaneBytes: 4 * n.Backlog, Logger: n.Logger}
 	if n.Doors != nil {
 		network.Doors = n.Doors(n)
 	}
@@ -317,7 +317,7 @@ func (n *Node) control(ctx context.Context) error {
 func (n *Node) applyView(v *membership.View) {
 	for id, node := range v.Nodes {
 		if id != n.Self.ID {
-			n.network.Peer(id, node.Address)
+			n.network.Peer(id, node.UUID, node.Address)
 		}
 	}
 	n.network.Keep(func(node uint64) bool {

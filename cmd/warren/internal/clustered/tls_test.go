@@ -140,11 +140,11 @@ func TestNodesKnowEachOtherByCertificates(t *testing.T) {
 				Logger: zerolog.New(otherLog).Level(zerolog.WarnLevel)})
 			address, otherAddress := listening(t, node), listening(t, other)
 			if c.here != nil {
-				other.Peer(1, address)
+				other.Peer(1, "", address)
 				log.wait(t, "the node that is dialed", c.here...)
 				otherLog.wait(t, "the other one that dials", c.there...)
 			}
-			node.Peer(2, otherAddress)
+			node.Peer(2, "", otherAddress)
 			log.wait(t, "the node that dials", c.dialed...)
 			if c.alsoDialed != nil {
 				otherLog.wait(t, "the other one that is dialed", c.alsoDialed...)
@@ -164,7 +164,7 @@ func TestNodesKnowEachOtherByCertificates(t *testing.T) {
 	node := transport.New(transport.Options{Node: 1, Cluster: "c", Handler: met, TLS: issued(t, ours, now, here), Logger: zerolog.Nop()})
 	other := transport.New(transport.Options{Node: 2, Cluster: "c", Handler: make(found, 16), TLS: issued(t, ours, now, here), Logger: zerolog.Nop()})
 	listening(t, node)
-	node.Peer(2, listening(t, other))
+	node.Peer(2, "", listening(t, other))
 	select {
 	case <-met:
 	case <-time.After(20 * time.Second):
