@@ -54,19 +54,20 @@ func (s *Store) confirm(ctx context.Context, read *clientv3.GetResponse, took ti
 	for _, url := range all.Endpoints {
 		one := all
 		one.Endpoints, one.Context = []string{url}, ctx
-		go func() { answers <- s.readAt(ctx, one, read.Header.Revision) }()
+		go func() { answers <- s.readAt(ctx, one, read) }()
 	}
 	return compareReadings(readingOf(read), len(all.Endpoints), answers)
 }
 
-func (s *Store) readAt(ctx context.Context, member clientv3.Config, revision int64) reading {
+// readAt repeats a read at one member. One of another cluster, which has taken over the address, counts as not answering.
+func (s *Store) readAt(ctx context.Context, member clientv3.Config, read *clientv3.GetResponse) reading {
 	client, err := Dial(member)
 	if err != nil {
 		return reading{}
 	}
 	defer func() { _ = client.Close() }()
-	response, err := client.Get(ctx, s.Prefix, clientv3.WithPrefix(), clientv3.WithRev(revision))
-	if err != nil {
+	response, err := client.Get(ctx, s.Prefix, clientv3.WithPrefix(), clientv3.WithRev(read.Header.Revision))
+	if err != nil || response.Header.ClusterId != read.Header.ClusterId {
 		return reading{}
 	}
 	return readingOf(response)

@@ -1,6 +1,7 @@
 package etcdmeta
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -77,6 +78,20 @@ func TestAJoinIsRepeatedAfterTheOthersWereAway(t *testing.T) {
 	if others := second.Others(); len(others) != 1 || others[0] != founder.ClientURL {
 		t.Errorf("the other voters are %v", others)
 	}
+}
+
+// TestAMemberOfAnotherClusterIsNotCompared, although it has taken over the address of a member.
+func TestAMemberOfAnotherClusterIsNotCompared(t *testing.T) {
+	ours, theirs := newServer(t), newServer(t)
+	for _, s := range []*server{ours, theirs} {
+		n := s.open(Options{})
+		if _, err := n.Client.Put(t.Context(), n.Prefix+"key", s.options.ClientURL); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ours.open(Options{Members: func(context.Context) clientv3.Config {
+		return clientv3.Config{Endpoints: []string{ours.options.ClientURL, theirs.options.ClientURL}}
+	}})
 }
 
 func memberOptions(t *testing.T, name string) EmbedOptions {

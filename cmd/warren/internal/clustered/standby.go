@@ -1,7 +1,9 @@
 package clustered
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -65,7 +67,7 @@ func (n *Node) findMember(ctx context.Context) string {
 	return ""
 }
 
-// reachAt is like reach, through one given member.
+// reachAt is like reach, through one given member. It reads the witness, because a member of another cluster may have taken over the address.
 func (n *Node) reachAt(ctx context.Context, url string) error {
 	config := n.etcdConfig([]string{url})
 	config.Context = ctx
@@ -74,7 +76,11 @@ func (n *Node) reachAt(ctx context.Context, url string) error {
 		return err
 	}
 	defer func() { _ = client.Close() }()
-	_, err = client.Get(ctx, n.Prefix+"reach")
+	witness := n.witness.Load()
+	response, err := client.Get(ctx, witness.Key)
+	if err == nil && (len(response.Kvs) == 0 || !bytes.Equal(response.Kvs[0].Value, witness.Value)) {
+		return fmt.Errorf("etcd at %s does not know this node", url)
+	}
 	return err
 }
 
