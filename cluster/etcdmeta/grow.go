@@ -128,8 +128,15 @@ func (o *EmbedOptions) Readdress(ctx context.Context, client *clientv3.Client, m
 	_, peer := o.advertised()
 	return retry(ctx, growPause, "telling etcd the address of its member", func(ctx context.Context) (bool, error) {
 		list, err := client.MemberList(ctx)
-		if err == nil && slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.ID == member && !slices.Contains(m.PeerURLs, peer) }) {
+		if err != nil {
+			return false, err
+		}
+		switch at := slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return slices.Contains(m.PeerURLs, peer) }); {
+		case at < 0:
 			_, err = client.MemberUpdate(ctx, member, []string{peer})
+		case list.Members[at].ID != member: // not left to etcd: an update that it has refused can take effect when a member restarts
+			return true, fmt.Errorf("etcd knows another node at %s than the one whose data are in %s: give this node its own data directory and "+
+				"its former addresses, or first move the other node to an unused address, or forget it", peer, o.Dir)
 		}
 		return err == nil || errors.Is(err, rpctypes.ErrPeerURLExist), err
 	})

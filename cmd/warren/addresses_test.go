@@ -30,3 +30,23 @@ func TestANodeOfAnotherClusterTakesAnAddress(t *testing.T) {
 	c.nodes[0].ready()
 	c.has(0, "q")
 }
+
+// TestNodesSwapTheirAddresses in etcd, are refused, and start again at their own.
+func TestNodesSwapTheirAddresses(t *testing.T) {
+	c := startTrio(t)
+	c.keep(0, "q")
+	c.nodes[2].stop()
+	c.nodes[1].stop()
+	second, third := &c.ports[portsOfNode+3], &c.ports[2*portsOfNode+3]
+	*second, *third = *third, *second
+	c.begin(1)
+	c.begin(2)
+	notStarted(t, c.nodes[1], "etcd knows another node at https://"+*second)
+	notStarted(t, c.nodes[2], "etcd knows another node at https://"+*third)
+	*second, *third = *third, *second
+	c.begin(1)
+	c.begin(2)
+	c.nodes[1].ready()
+	c.nodes[2].ready()
+	c.has(2, "q")
+}

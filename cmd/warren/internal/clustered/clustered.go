@@ -194,6 +194,9 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 	if err := n.vote(ctx); err != nil {
 		return err
 	}
+	if err := n.readdress(ctx); err != nil { // first: with the directory of another node, join would replace that one
+		return err
+	}
 	n.Self, err = n.join(ctx, membership.Node{
 		UUID: uuid, Name: n.Name, Address: n.Advertise, Zone: n.Zone, Leads: n.Leads, Backend: !n.Frontend, Life: n.Life, Protocol: transport.Protocol(),
 		Knows: format.Newest, Begins: begins, Brings: brings,
@@ -201,7 +204,7 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 	if err != nil {
 		return fmt.Errorf("joining the cluster: %w", err)
 	}
-	if err := errors.Join(n.keepWitness(), n.readdress(ctx)); err != nil {
+	if err := n.keepWitness(); err != nil {
 		return err
 	}
 	if n.registry.View().Drained[n.Self.ID] { // it was drained before its restart
