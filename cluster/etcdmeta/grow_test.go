@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -92,6 +93,20 @@ func TestAMemberOfAnotherClusterIsNotCompared(t *testing.T) {
 	ours.open(Options{Members: func(context.Context) clientv3.Config {
 		return clientv3.Config{Endpoints: []string{ours.options.ClientURL, theirs.options.ClientURL}}
 	}})
+}
+
+// TestAMemberWithoutAMajoritySaysThatItHasMoved, and where the members were.
+func TestAMemberWithoutAMajoritySaysThatItHasMoved(t *testing.T) {
+	o := memberOptions(t, "a")
+	o.Members = "a=" + o.PeerURL + ",b=http://" + freeAddress(t)
+	for _, says := range []string{strings.ReplaceAll(o.Members, ",", ", ") + ")", "move one at a time"} {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		_, err := Embed(ctx, o)
+		if cancel(); err == nil || !strings.Contains(err.Error(), says) {
+			t.Fatal(err)
+		}
+		o.PeerURL = "http://" + freeAddress(t)
+	}
 }
 
 func memberOptions(t *testing.T, name string) EmbedOptions {

@@ -98,10 +98,26 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 			return nil, fmt.Errorf("the embedded etcd ended: %w", err)
 		}
 	case <-ctx.Done():
+		where := e.whereabouts(&o)
 		server.Server.HardStop() // Close would keep waiting for a quorum
 		e.Close()
-		return nil, fmt.Errorf("the embedded etcd finds no majority of its members: %w", ctx.Err())
+		return nil, fmt.Errorf("the embedded etcd finds no majority of its members%s: %w", where, ctx.Err())
 	}
+}
+
+// whereabouts says, for an error message, where the members are expected, and what to do if this one is elsewhere.
+func (e *Embedded) whereabouts(o *EmbedOptions) string {
+	var list []string
+	advice := ""
+	_, peer := o.advertised()
+	for _, m := range e.server.Server.Cluster().Members() {
+		list = append(list, m.Name+"="+strings.Join(m.PeerURLs, ","))
+		if m.ID == e.server.Server.MemberID() && !slices.Contains(m.PeerURLs, peer) {
+			advice = "; this one has moved to " + peer + ": if others have moved too, give all their former addresses, and move one at a time"
+		}
+	}
+	slices.Sort(list)
+	return " (" + strings.Join(list, ", ") + advice + ")"
 }
 
 // keepRoom keeps the member within its quota until it is closed.
