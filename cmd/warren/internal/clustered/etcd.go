@@ -2,9 +2,11 @@ package clustered
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -37,6 +39,9 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 		return err
 	}
 	n.undo = append(n.undo, n.client.Close)
+	if err := n.checkEndpoints(ctx); err != nil {
+		return err
+	}
 	metadata, err := n.openPart(ctx, "meta/", nil)
 	if err != nil {
 		return err
@@ -49,6 +54,43 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 	n.undo = append(n.undo, n.nodesPart.Close)
 	n.registry, err = membership.Open(ctx, n.nodesPart)
 	return err
+}
+
+// checkEndpoints fails if those that answer are members of different etcds. Requests go to each in turn, so the node could get its number
+// from one cluster, and pass for the node with that number in the other.
+func (n *Node) checkEndpoints(ctx context.Context) error {
+	if len(n.Endpoints) < 2 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, memberTime)
+	defer cancel()
+	clusters := make([]uint64, len(n.Endpoints))
+	var asks sync.WaitGroup
+	for i, url := range n.Endpoints {
+		asks.Go(func() {
+			if response, err := n.getAt(ctx, url, n.Prefix+"reach", clientv3.WithSerializable()); err == nil {
+				clusters[i] = response.Header.ClusterId
+			}
+		})
+	}
+	asks.Wait()
+	one := slices.Index(clusters, slices.Max(clusters))
+	if other := slices.IndexFunc(clusters, func(id uint64) bool { return id != 0 && id != clusters[one] }); other >= 0 {
+		return fmt.Errorf("%s and %s are members of different etcds: name only those of this cluster in etcd_endpoints", n.Endpoints[one], n.Endpoints[other])
+	}
+	return nil
+}
+
+// getAt reads a key through one given member.
+func (n *Node) getAt(ctx context.Context, url, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	config := n.etcdConfig([]string{url})
+	config.Context = ctx
+	client, err := etcdmeta.Dial(config)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = client.Close() }()
+	return client.Get(ctx, key, options...)
 }
 
 // vote promotes a new member of etcd to voter. That comes after every check that may refuse the node: it would be missing from the quorum.

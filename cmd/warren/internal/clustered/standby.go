@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/warrenmq/warren/cluster/etcdmeta"
 )
 
 // A node uses the member of etcd in its own process. That member may be unusable while others work: it is cut off from etcd's leader, or
@@ -69,15 +67,8 @@ func (n *Node) findMember(ctx context.Context) string {
 
 // reachAt is like reach, through one given member. It reads the witness, because a member of another cluster may have taken over the address.
 func (n *Node) reachAt(ctx context.Context, url string) error {
-	config := n.etcdConfig([]string{url})
-	config.Context = ctx
-	client, err := etcdmeta.Dial(config)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = client.Close() }()
 	witness := n.witness.Load()
-	response, err := client.Get(ctx, witness.Key)
+	response, err := n.getAt(ctx, url, witness.Key)
 	if err == nil && (len(response.Kvs) == 0 || !bytes.Equal(response.Kvs[0].Value, witness.Value)) {
 		return fmt.Errorf("etcd at %s does not know this node", url)
 	}

@@ -1,6 +1,9 @@
 package clustered
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestAMemberOfAnotherClusterIsNoStandby: the node would write to that cluster's metadata, and take its own for set back.
 func TestAMemberOfAnotherClusterIsNoStandby(t *testing.T) {
@@ -11,4 +14,15 @@ func TestAMemberOfAnotherClusterIsNoStandby(t *testing.T) {
 	if n.reachAt(t.Context(), other.Endpoints[0]) == nil {
 		t.Error("the other cluster's etcd would be used")
 	}
+}
+
+// TestEndpointsOfTwoEtcds are refused before anything is written.
+func TestEndpointsOfTwoEtcds(t *testing.T) {
+	ours := startEtcd(t)[0]
+	starting(t, []string{ours, ours}, "n1")
+	n := newNode(Options{Endpoints: []string{ours, startEtcd(t)[0]}, Prefix: "/warren/"})
+	if err := n.openEtcd(t.Context()); err == nil || !strings.Contains(err.Error(), "members of different etcds") {
+		t.Error(err)
+	}
+	must(t, n.Close())
 }
