@@ -10,7 +10,7 @@ import (
 const rtoMax = 1000
 
 // unsentMost is how many unsent bytes may wait in a socket. Heartbeats cannot overtake them, and Linux would buffer megabytes.
-const unsentMost = 256 << 10
+const unsentMost = 64 << 10
 
 // eager makes TCP retransmit sooner. TCP doubles its timeout with every loss, so after a second or two of a bad link, recovery would take
 // as long again. Options that the kernel lacks are ignored. conn is a connection, or a listener, whose connections inherit the options.

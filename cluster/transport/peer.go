@@ -68,14 +68,14 @@ const connectTime = 2 * time.Second
 
 // client returns a gRPC client for an address. It connects on demand.
 func (t *Transport) client(address string, dial func(context.Context, string) (net.Conn, error)) *grpc.ClientConn {
-	secure := insecure.NewCredentials()
+	secure, writeBuffer := insecure.NewCredentials(), socketBuffer
 	if t.TLS != nil {
-		secure = credentials.NewTLS(t.TLS)
+		secure, writeBuffer = credentials.NewTLS(t.TLS), tlsWriteBuffer
 	}
 	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(secure),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallSendMsgSize(receiveMax)),
 		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
-		grpc.WithContextDialer(dial), grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(socketBuffer),
+		grpc.WithContextDialer(dial), grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(writeBuffer),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: retryPause, Multiplier: 1, Jitter: 0.2, MaxDelay: retryPause},
 			MinConnectTimeout: connectTime,

@@ -127,6 +127,8 @@ const (
 	receiveMax   = 1 << 30 // large, since the sender is a node of the cluster
 	window       = 4 << 20
 	socketBuffer = 128 << 10
+	// tlsWriteBuffer is small, since heartbeats cannot overtake what is in it. TLS writes each record of 16 KiB by itself anyway.
+	tlsWriteBuffer = 32 << 10
 )
 
 // Listen accepts connections until Close.
