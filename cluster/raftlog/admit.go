@@ -52,7 +52,7 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 			m.onVoteRequest(message)
 		}
 	case raftpb.MsgVoteResp:
-		if message.GetTerm() >= m.log.hard.Term {
+		if message.GetTerm() >= m.log.hard.Term && m.raft.BasicStatus().RaftState == raft.StateCandidate {
 			m.time.hearVote(int64(message.GetRejectHint()))
 		}
 	case raftpb.MsgApp:

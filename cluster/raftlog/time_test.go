@@ -145,10 +145,75 @@ func TestOneWrongClockWhenAllMembersStart(t *testing.T) {
 			must(t, p.each([]uint64{1, 2, 3}, (*actor).start))
 			first.member.worker.call(first.member.campaign)
 			must(t, p.run(2))
-			if passed := first.member.Now() - stopped; !first.member.leading || max(passed-c.want, c.want-passed) > voteSkewMs {
+			if passed := first.member.Now() - stopped; !first.member.leading || max(passed-c.want, c.want-passed) > skewMostMs {
 				t.Errorf("%d ms have passed, want %d, in\n%s", passed, c.want, p.status())
 			}
 			must(t, p.stage.end())
 		})
 	}
+}
+
+// TestAFrozenMemberKeepsTheGroupsTime, though the last that it hears of its leader has waited for an hour.
+func TestAFrozenMemberKeepsTheGroupsTime(t *testing.T) {
+	for name, frozen := range map[string]uint64{"a follower": 3, "the first leader": 1} {
+		t.Run(name, func(t *testing.T) {
+			seeded(t, 1)
+			p := ledByTheFirst(t)
+			leader := p.stage.actors[2]
+			must(t, p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 1}, Data: []byte("1 x")}))
+			must(t, p.run(heartbeatTicks))
+			must(t, p.transfer(2))
+			_, err := p.carry(nil, 1<<20)
+			must(t, err)
+			must(t, leader.propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 2}, Data: []byte("1 x")}))
+			for range 2 * heartbeatTicks {
+				must(t, leader.tick())
+			}
+			for _, a := range p.stage.actors {
+				a.now += 3600_000
+			}
+			must(t, p.stage.carry(2, frozen, 1<<20))
+			if behind := leader.member.Now() - p.stage.actors[frozen].member.Now(); behind > skewMostMs {
+				t.Errorf("it is %d ms behind, in\n%s", behind, p.status())
+			}
+			must(t, p.stage.end())
+		})
+	}
+}
+
+// TestALeaderThatStaysBehindIsFollowed: its heartbeats are not late, its time is.
+func TestALeaderThatStaysBehindIsFollowed(t *testing.T) {
+	now := int64(100_000)
+	time := logTime{clock: func() int64 { return now }}
+	time.hear(now)
+	for range 12 {
+		now += 100
+		time.hear(now - 60_000)
+	}
+	if behind := now - time.now(); behind != 60_000 {
+		t.Errorf("it is %d ms behind its clock", behind)
+	}
+}
+
+// TestAVoteAfterTheElectionLeavesTheTime: the followers have it already.
+func TestAVoteAfterTheElectionLeavesTheTime(t *testing.T) {
+	seeded(t, 1)
+	p := ledByTheFirst(t)
+	for _, a := range p.stage.actors {
+		must(t, a.crash(rand.New(rand.NewPCG(1, 1)), 100))
+	}
+	must(t, p.each([]uint64{1, 2, 3}, (*actor).start))
+	first := p.stage.actors[1]
+	first.member.worker.call(first.member.campaign)
+	must(t, first.tick())
+	for _, way := range [][2]uint64{{1, 2}, {2, 1}, {1, 2}, {1, 3}, {2, 1}} {
+		must(t, p.stage.carry(way[0], way[1], 1<<20))
+	}
+	first.now += 5000
+	want := first.member.Now()
+	must(t, p.stage.carry(3, 1, 1<<20))
+	if now := first.member.Now(); !first.member.leading || now != want {
+		t.Errorf("it is %d ms earlier, in\n%s", want-now, p.status())
+	}
+	must(t, p.stage.end())
 }
