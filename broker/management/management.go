@@ -199,7 +199,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		err = s.Editor.Settled(r.Context())
 	}
 	if err == nil {
-		err = a.Send(w, r)
+		err = a.Send(q.Download(), r)
 	}
 	if err != nil {
 		f := api.AsFailure(err)

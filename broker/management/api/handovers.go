@@ -22,6 +22,7 @@ func (q *Request) BeginHandover() error {
 		return Unavailable("the broker is stopping: the messages stay in their queue")
 	}
 	h.open.Add(1)
+	q.sent.holds = nil // to cut the response off for the sake of others would lose the messages
 	q.claims = append(q.claims, h.open.Done)
 	return nil
 }

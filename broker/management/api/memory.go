@@ -43,7 +43,7 @@ func (q *Request) claim(budget *limits.Budget, bytes int64, what string) error {
 	return nil
 }
 
-// ClaimAnswer claims the memory for a buffered response, which the client must read within the given time.
+// ClaimAnswer claims the memory for a buffered response, and sets its write timeout.
 func (q *Request) ClaimAnswer(bytes int64, within time.Duration) error {
 	if q.Budgets == nil {
 		return nil
@@ -51,6 +51,7 @@ func (q *Request) ClaimAnswer(bytes int64, within time.Duration) error {
 	if err := q.claim(&q.Budgets.Answers, bytes, "answer"); err != nil {
 		return err
 	}
+	q.sent.holds = &q.Budgets.Answers
 	_ = http.NewResponseController(q.Writer).SetWriteDeadline(time.Now().Add(within)) // a client that does not read must not pin the memory
 	return nil
 }
@@ -71,7 +72,7 @@ func (q *Request) Raw(limit int64) ([]byte, error) {
 	if q.BodyMax > 0 {
 		limit = min(limit, q.BodyMax)
 	}
-	body := http.MaxBytesReader(nil, q.HTTP.Body, limit)
+	body := http.MaxBytesReader(nil, q.Upload(), limit)
 	var data bytes.Buffer
 	_, err := data.ReadFrom(io.LimitReader(body, Small+1))
 	if err == nil && data.Len() > Small {
@@ -100,5 +101,6 @@ func (q *Request) claimBody(limit int64) error {
 	case size <= 0:
 		size = limit
 	}
+	q.received.holds = &q.Budgets.Requests
 	return q.claim(&q.Budgets.Requests, Copies*size, "request")
 }

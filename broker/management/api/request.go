@@ -38,6 +38,8 @@ type Request struct {
 	Budgets   *limits.Budgets // nil: unlimited memory
 	Handovers *Handovers
 	claims    []func()
+	received  progress
+	sent      progress
 }
 
 // Context returns the request's context, which names the user as the author of changes.
@@ -63,7 +65,7 @@ func (q *Request) Peer() net.Addr {
 	return &net.TCPAddr{IP: net.ParseIP(host), Port: n}
 }
 
-// Timeouts for reading a request and for writing a response.
+// Timeouts for reading a request and for writing a response. Progress renews them: see Upload and Download.
 const (
 	ReadTime  = 2 * time.Minute
 	WriteTime = 5 * time.Minute

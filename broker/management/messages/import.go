@@ -114,7 +114,7 @@ func (in *messageImport) chooseTarget() error {
 
 // run processes the lines. An error means that the lines from next on were not imported.
 func (in *messageImport) run() error {
-	from := &lineReader{from: bufio.NewReaderSize(in.HTTP.Body, 1<<20), most: int(2*in.MessageMax()) + lineHead}
+	from := &lineReader{from: bufio.NewReaderSize(in.Upload(), 1<<20), most: int(2*in.MessageMax()) + lineHead}
 	control := http.NewResponseController(in.Writer)
 	for len(in.refused) < refusedMax {
 		_ = control.SetReadDeadline(time.Now().Add(api.ReadTime))
