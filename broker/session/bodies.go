@@ -1,6 +1,7 @@
 package session
 
 import (
+	"encoding/binary"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -105,6 +106,16 @@ func (r *reader) returnAllMemory() {
 		r.forgetTransaction(c)
 	}
 	r.in.drop()
+}
+
+// countIdle adds the time of a read to the bodies' idle time, unless it brought more of one: on a slow link, a frame takes longer than bodyStall.
+func (r *reader) countIdle(began time.Time, arrived bool) {
+	r.bodies.idle += time.Since(began)
+	if next := r.in.bytes(); arrived && len(next) >= 3 && next[0] == byte(protocol.FrameBody) {
+		if c := r.channels[binary.BigEndian.Uint16(next[1:])]; c != nil && c.content.claimed > 0 {
+			r.bodies.idle = 0
+		}
+	}
 }
 
 // stalls reports whether a body makes no progress while other connections wait for memory. Time in which the broker does not read is not

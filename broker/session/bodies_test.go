@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"runtime/debug"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +82,23 @@ func TestAMessageThatGetsNoFurther(t *testing.T) {
 			t.Errorf("%+v", m)
 		}
 		clients[0].send(0, &protocol.ConnectionCloseOk{})
+		want[*protocol.BasicAck](clients[1])
+	})
+}
+
+// TestAMessageOnASlowLink gets further, though each of its frames takes longer than bodyStall.
+func TestAMessageOnASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, clients := publishing(t, 1<<20, 2)
+		large := octetsOf(1, 800<<10)
+		clients[0].write(large[:len(large)/2])
+		synctest.Wait()
+		clients[1].writeLater(large)
+		for part := range slices.Chunk(large[len(large)/2:], 1<<10) {
+			time.Sleep(bodyStall / 2)
+			clients[0].write(part)
+		}
+		want[*protocol.BasicAck](clients[0])
 		want[*protocol.BasicAck](clients[1])
 	})
 }

@@ -262,7 +262,7 @@ func (r *reader) readMore() error {
 		}
 		err := r.in.fill(r.conn)
 		if r.bodies.claimed > 0 {
-			r.bodies.idle += time.Since(began)
+			r.countIdle(began, err == nil)
 		}
 		if err == nil {
 			r.silence = 0
