@@ -21,6 +21,7 @@ type handshakeConn struct {
 	answered bool         // the handshake has written something
 	over     bool         // the handshake is finished
 	writes   atomic.Int64 // since the handshake
+	heard    time.Time    // when bytes were last read
 }
 
 // NetConn returns the underlying connection.
@@ -32,7 +33,22 @@ func (w *handshakeConn) Read(b []byte) (int, error) {
 		<-handshakeSlots
 		defer func() { handshakeSlots <- struct{}{} }()
 	}
-	return w.Conn.Read(b)
+	n, err := w.Conn.Read(b)
+	if n > 0 {
+		w.heard = time.Now()
+	}
+	return n, err
+}
+
+// Heard returns when a TLS connection last read bytes, even of an incomplete record; for others, the zero time. Only its reader may call it.
+func Heard(conn net.Conn) time.Time {
+	switch c := conn.(type) {
+	case *handshakeConn:
+		return c.heard
+	case interface{ NetConn() net.Conn }:
+		return Heard(c.NetConn())
+	}
+	return time.Time{}
 }
 
 // Write implements net.Conn.

@@ -80,6 +80,8 @@ type Env struct {
 	Abandoned func(net.Conn) bool
 	// Unread returns how many bytes have arrived on a connection and are not yet read. Nil: unknown.
 	Unread func(net.Conn) int
+	// Heard returns when bytes last arrived below a connection's TLS, or the zero time. Nil: unknown.
+	Heard func(net.Conn) time.Time
 }
 
 // appliesEarly reports whether groups can apply commands before they are on the disk.

@@ -11,6 +11,9 @@ const silentIntervals = 3
 // silentTooLong adds the time since began to the silence, and reports whether the client is considered dead.
 func (r *reader) silentTooLong(began time.Time) bool {
 	r.silence += time.Since(began)
+	if r.env.Heard != nil { // a read returns nothing until a TLS record is complete
+		r.silence = min(r.silence, time.Since(r.env.Heard(r.conn.Conn)))
+	}
 	if r.heartbeat == 0 || r.silence < silentIntervals*r.heartbeat {
 		return false
 	}

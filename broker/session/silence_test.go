@@ -135,3 +135,18 @@ func holdUpTheWriter(t *testing.T, does string, frames []byte) {
 		}
 	})
 }
+
+func TestPartsOfATLSRecordCountAsHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, last := newSilentNode(t), time.Now().Add(time.Minute)
+		n.env.Heard = func(net.Conn) time.Time { return time.Now().Add(min(0, time.Until(last))) }
+		p := n.pipe(1)
+		go func() { _, _ = io.Copy(io.Discard, p.conn) }()
+		if time.Sleep(time.Minute); n.connections() != 1 {
+			t.Error("it is closed while bytes arrive")
+		}
+		if time.Sleep((silentIntervals + 1) * time.Second); n.connections() != 0 {
+			t.Error("it stays open after the last byte")
+		}
+	})
+}
