@@ -40,8 +40,10 @@ type Options struct {
 	LeaseOf *Store
 	// Timeout bounds a Commit; one with many operations gets more time. Default 4 s, so that a declaring client has an answer within 5.
 	Timeout time.Duration
-	// OpenTimeout bounds each of the two steps of Open. Default: Timeout.
+	// OpenTimeout bounds taking the lease in Open. Default: Timeout.
 	OpenTimeout time.Duration
+	// LoadTimeout bounds reading the metadata in Open. Default: OpenTimeout.
+	LoadTimeout time.Duration
 	// MaxOps is etcd's limit of operations in one transaction. Default 128, which is etcd's own default.
 	MaxOps int
 	// MaxBytes is etcd's limit of bytes in one transaction. Default 1.5 MiB, which is etcd's own default.
@@ -98,7 +100,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		s.stop()
 		return nil, err
 	}
-	if err := s.fill(ctx, o.OpenTimeout); err != nil {
+	if err := s.fill(ctx, cmp.Or(o.LoadTimeout, o.OpenTimeout)); err != nil {
 		s.stop()
 		return nil, err
 	}

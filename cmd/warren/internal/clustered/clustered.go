@@ -243,6 +243,7 @@ func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Stor
 	var s *etcdmeta.Store
 	err := n.retryEtcd(ctx, func() (err error) {
 		o.OpenTimeout = min(max(2*o.OpenTimeout, openLeast), openMost)
+		o.LoadTimeout = min(max(4*o.LoadTimeout, openLeast), loadMost)
 		s, err = etcdmeta.Open(ctx, o)
 		return err
 	})
@@ -253,6 +254,7 @@ func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Stor
 const (
 	openLeast = 4 * time.Second
 	openMost  = 16 * time.Second
+	loadMost  = 4 * time.Minute // the metadata may be large, and the link slow
 )
 
 // retryEtcd calls do, and retries while etcd does not answer, until ctx ends.
