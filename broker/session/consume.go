@@ -164,11 +164,7 @@ func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
 	}
 	q, refusal := r.find(name)
 	switch {
-	case refusal != nil && refusal.Code == protocol.CodeNotFound:
-		if !r.catchUp() { // the queue may exist
-			r.fail(c, r.unavailable(name), m.ID())
-			return
-		}
+	case refusal != nil && refusal.Code == protocol.CodeNotFound && !topology.IsTransient(refusal):
 		if !m.NoWait {
 			r.reply(c, &protocol.QueueDeleteOk{})
 		}

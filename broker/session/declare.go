@@ -64,7 +64,7 @@ func (r *reader) exchangeDeclare(c *channel, m *protocol.ExchangeDeclare) {
 }
 
 func (r *reader) exchangePassive(c *channel, m *protocol.ExchangeDeclare) {
-	r.catchUp()
+	current := r.catchUp()
 	name := topology.CleanName(m.Exchange)
 	refusal := topology.DefaultExchange(name)
 	if refusal == nil {
@@ -72,6 +72,9 @@ func (r *reader) exchangePassive(c *channel, m *protocol.ExchangeDeclare) {
 	}
 	if refusal == nil && r.catalog().VHost(r.vhost).Exchange(name) == nil {
 		refusal = protocol.NotFound("no exchange '%s' in vhost '%s'", name, r.vhost)
+		if !current { // it may exist
+			refusal = topology.ExchangeUnanswered(r.vhost, name)
+		}
 	}
 	if refusal != nil {
 		r.fail(c, refusal, m.ID())
@@ -275,10 +278,14 @@ func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
 		r.catchUp()
 		q = r.queue(name)
 	}
-	if q == nil {
+	switch {
+	case q != nil:
+		return q, q.Locked(r.owner())
+	case r.catchUp():
 		return nil, r.missing(name)
+	default: // it may exist
+		return nil, r.unavailable(name)
 	}
-	return q, q.Locked(r.owner())
 }
 
 // queue looks a queue up in the Catalog. It returns nil if there is none.

@@ -2,6 +2,7 @@ package session
 
 import (
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -36,6 +37,11 @@ func TestWhatWasDeclaredElsewhereIsFound(t *testing.T) {
 			n.env.MayRoute = func(<-chan struct{}) bool { n.declareLate(); return true }
 			if err := ask(n.channel()); err != nil {
 				t.Error(err)
+			}
+			n = newNode(t)
+			n.env.MayRoute = func(<-chan struct{}) bool { return false }
+			if err := ask(n.channel()); err == nil || !strings.Contains(err.Error(), "'late' in vhost '/' due to timeout") {
+				t.Errorf("a node that cannot catch up says %v", err)
 			}
 		})
 	}

@@ -325,6 +325,11 @@ func Unanswered(vhost, name string) *protocol.Error {
 	return protocol.NotFound(unansweredText+"%s due to timeout", check.QueueName(vhost, name))
 }
 
+// ExchangeUnanswered is the error of a node that cannot know whether an exchange exists.
+func ExchangeUnanswered(vhost, name string) *protocol.Error {
+	return protocol.NotFound(unansweredText+"exchange '%s' in vhost '%s' due to timeout", name, vhost)
+}
+
 const unansweredText = "failed to perform operation on "
 
 // IsTransient reports whether an error is due to an unavailable metadata store or a missing leader, so that the same request may succeed later.
