@@ -290,3 +290,11 @@ func TestAClockThatIsAheadDropsNoHours(t *testing.T) {
 		t.Errorf("the bill is %q", got)
 	}
 }
+
+// TestNoEmptyBillBeforeTheUpgradeIsFinal: nothing is counted in format 2, and an empty list would say that nothing was used.
+func TestNoEmptyBillBeforeTheUpgradeIsFinal(t *testing.T) {
+	p := startPayer(t, func(c *broker.Config) { c.Upgrade = older{} })
+	if status, body := p.ask("", ""); status != http.StatusBadRequest || !strings.Contains(body, "enable_feature_flag") {
+		t.Errorf("%d: %s", status, body)
+	}
+}

@@ -58,6 +58,9 @@ func (q *request) usage() (*api.Answer, error) {
 	if q.Usage == nil {
 		return nil, api.Missing("what users use is not counted: usage.enabled is off")
 	}
+	if !q.Usage.Tally.Counts() {
+		return nil, api.BadRequest("usage is counted once the upgrade is finalised: rabbitmqctl enable_feature_flag all")
+	}
 	asked, err := q.usageAsked()
 	if err != nil {
 		return nil, api.BadRequest(err.Error())
