@@ -23,5 +23,5 @@ func listUsage(c *call) (output, error) {
 	}
 	var rows []object
 	err := c.client.get(api("usage")+"?"+query.Encode(), &rows)
-	return tabulate(rows, usageColumns...), err
+	return tabulate(rows, usageColumns...), asData(err)
 }

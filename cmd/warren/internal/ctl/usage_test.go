@@ -17,3 +17,10 @@ func TestUsageIsAList(t *testing.T) {
 		t.Errorf("%d %s\n%s", code, stderr, out)
 	}
 }
+
+func TestRefusedUsageIsNoUnexpectedError(t *testing.T) {
+	f := newFake(t, map[string]string{"GET /api/usage?from=soon": `400 {"error":"bad_request","reason":"from: no time"}`})
+	if _, stderr, code := f.run(ownTool, "usage", "--from", "soon"); code != exitData {
+		t.Errorf("%d %s", code, stderr)
+	}
+}
