@@ -12,6 +12,7 @@ type Budget struct {
 	size    int64 // 0: no bound
 	taken   int64
 	waiting []*claim
+	missed  uint64
 }
 
 // claim is a waiting request for memory.
@@ -72,6 +73,7 @@ func (b *Budget) Wait(bytes int64, stop <-chan struct{}) bool {
 	defer b.mu.Unlock()
 	if at := slices.Index(b.waiting, c); at >= 0 {
 		b.waiting = slices.Delete(b.waiting, at, at+1)
+		b.missed++
 	} else { // the claim was granted at the same moment
 		b.taken -= bytes
 	}
@@ -92,6 +94,13 @@ func (b *Budget) Wanted() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.waiting) > 0
+}
+
+// Missed returns how many claims have given up waiting.
+func (b *Budget) Missed() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.missed
 }
 
 // serve grants waiting claims in order, as long as they fit. The lock is held.

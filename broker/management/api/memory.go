@@ -51,7 +51,7 @@ func (q *Request) ClaimAnswer(bytes int64, within time.Duration) error {
 	if err := q.claim(&q.Budgets.Answers, bytes, "answer"); err != nil {
 		return err
 	}
-	q.sent.holds = &q.Budgets.Answers
+	q.sent.hold(&q.Budgets.Answers)
 	_ = http.NewResponseController(q.Writer).SetWriteDeadline(time.Now().Add(within)) // a client that does not read must not pin the memory
 	return nil
 }
@@ -101,6 +101,9 @@ func (q *Request) claimBody(limit int64) error {
 	case size <= 0:
 		size = limit
 	}
-	q.received.holds = &q.Budgets.Requests
-	return q.claim(&q.Budgets.Requests, Copies*size, "request")
+	if err := q.claim(&q.Budgets.Requests, Copies*size, "request"); err != nil {
+		return err
+	}
+	q.received.hold(&q.Budgets.Requests)
+	return nil
 }

@@ -16,8 +16,12 @@ const progressBytes = 64 << 10
 type progress struct {
 	bytes  int            // since the last renewal
 	holds  *limits.Budget // where it has claimed memory; nil: nowhere
+	missed uint64         // what holds.Missed returned at the claim
 	wanted bool           // another request has waited for that budget, which ends the renewals
 }
+
+// hold records that memory was claimed from a budget.
+func (p *progress) hold(budget *limits.Budget) { p.holds, p.missed = budget, budget.Missed() }
 
 // renews counts transferred bytes, and reports whether the timeout starts again.
 func (p *progress) renews(bytes int) bool {
@@ -25,7 +29,7 @@ func (p *progress) renews(bytes int) bool {
 		return false
 	}
 	p.bytes = 0
-	p.wanted = p.wanted || p.holds != nil && p.holds.Wanted()
+	p.wanted = p.wanted || p.holds != nil && (p.holds.Wanted() || p.holds.Missed() > p.missed)
 	return !p.wanted
 }
 

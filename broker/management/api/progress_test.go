@@ -61,6 +61,39 @@ func TestProgressRenewsTheTimeOfATransfer(t *testing.T) {
 	}
 }
 
+// TestARequestThatWasRefusedEndsTheRenewals though it came and went between two of them. One from before the transfer does not.
+func TestARequestThatWasRefusedEndsTheRenewals(t *testing.T) {
+	const size = 1 << 20
+	for _, c := range []struct{ up, before bool }{{true, false}, {false, false}, {true, true}, {false, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			pause := func(bytes int) { time.Sleep(time.Duration(bytes) * time.Minute / progressBytes) }
+			link := &slowLink{httptest.NewRecorder(), pause, time.Now().Add(ReadTime), time.Now().Add(WriteTime)}
+			q := &Request{HTTP: httptest.NewRequest(http.MethodPost, "/", io.LimitReader(link, size)), Writer: link, Budgets: &limits.Budgets{}}
+			budget := &q.Budgets.Answers
+			if c.up {
+				budget = &q.Budgets.Requests
+			}
+			budget.Resize(size)
+			refused := func() {
+				other := &Request{HTTP: q.HTTP, Writer: httptest.NewRecorder()}
+				if other.claim(budget, size, "answer") == nil {
+					t.Error("the other request has got the memory")
+				}
+			}
+			if c.before {
+				budget.Try(size)
+				refused()
+				budget.Return(size)
+			} else {
+				time.AfterFunc(time.Minute+claimWait, refused)
+			}
+			if err := transfer(q, size, c.up, false); (err == nil) != c.before {
+				t.Errorf("%+v: %v", c, err)
+			}
+		})
+	}
+}
+
 // transfer reads a large body and answers briefly, or sends a large answer.
 func transfer(q *Request, size int64, up, handover bool) (err error) {
 	if up {
