@@ -107,7 +107,7 @@ func (w *writer) received(o *writerChannel, c *consumer, e *group.Event, since t
 		w.polls.noteAnswer(c.queue)
 	}
 	switch {
-	case o.closed:
+	case o.closed, o.left && e.Kind == queue.Got && !e.NoAck: // its message was requeued as one that the client has not seen
 		w.resume(o.channel)
 	case e.Kind == queue.Got && len(o.slots) > 0:
 		w.answerGetLater(o, c, *e)

@@ -230,3 +230,40 @@ func TestInputOutlastsASlowDiskAfterAWriteHasFailed(t *testing.T) {
 		}
 	})
 }
+
+// TestAGetThatCrossesTheCloseOfItsConnection: a channel with held-back deliveries returns what it has not sent, unflagged. So it must not
+// send any of that afterwards.
+func TestAGetThatCrossesTheCloseOfItsConnection(t *testing.T) {
+	for _, noAck := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			n.env.GlobalQoS, n.env.Replicated = true, true
+			p := n.pipe(0)
+			for _, name := range []string{"a", "b", "q"} {
+				p.send(1, &protocol.QueueDeclare{Queue: name, Durable: true})
+				want[*protocol.QueueDeclareOk](p)
+				p.floodTo(name, 1, 1, 0)
+				synctest.Wait()
+			}
+			p.send(1, &protocol.BasicQos{PrefetchCount: 1, Global: true})
+			want[*protocol.BasicQosOk](p)
+			p.send(1, &protocol.BasicConsume{Queue: "a", ConsumerTag: "a", NoWait: true}, &protocol.BasicConsume{Queue: "b", ConsumerTag: "b", NoWait: true})
+			want[*protocol.BasicDeliver](p)
+			p.frame() // its header
+			synctest.Wait()
+
+			n.hold()
+			p.send(1, &protocol.BasicGet{Queue: "q", NoAck: noAck})
+			p.send(0, &protocol.ConnectionClose{})
+			synctest.Wait()
+			n.lift()
+			want[*protocol.ConnectionCloseOk](p)
+
+			next := n.pipe(0)
+			next.send(1, &protocol.BasicGet{Queue: "q"})
+			if want[*protocol.BasicGetOk](next).Redelivered {
+				t.Error("a message that nobody was sent is flagged")
+			}
+		})
+	}
+}
