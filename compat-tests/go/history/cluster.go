@@ -83,10 +83,13 @@ func startCluster(binary, dir, drives string, nodes int) (*cluster, error) {
 // keyFile returns the file with the master key of encrypted vhosts.
 func (c *cluster) keyFile() string { return filepath.Join(c.dir, "master.key") }
 
+// portsTried makes port go through its range in order: a port that it has returned stays free until its node starts.
+var portsTried atomic.Int64
+
 // port returns an address with a free port below the ephemeral range.
 func port() (string, error) {
 	for range 1000 {
-		addr := fmt.Sprint("127.0.0.1:", 12000+rand.IntN(18000))
+		addr := fmt.Sprint("127.0.0.1:", 12000+(997*int64(os.Getpid())+portsTried.Add(1))%18000)
 		if l, err := net.Listen("tcp", addr); err == nil {
 			return addr, l.Close()
 		}
