@@ -2,6 +2,7 @@ package etcdmeta
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -14,26 +15,8 @@ import (
 
 // TestAMemberIsRemovedRightAfterTheStart, when etcd does not count on the others yet.
 func TestAMemberIsRemovedRightAfterTheStart(t *testing.T) {
-	var options [3]EmbedOptions
-	var members []string
-	for i := range options {
-		options[i] = memberOptions(t, fmt.Sprint("n", i))
-		members = append(members, options[i].Name+"="+options[i].PeerURL)
-	}
-	var starts sync.WaitGroup
-	for _, o := range options {
-		o.Members = strings.Join(members, ",")
-		starts.Go(func() {
-			running, err := Embed(t.Context(), o)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			t.Cleanup(func() { running.Close() })
-		})
-	}
-	starts.Wait()
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{options[0].ClientURL}})
+	members := threeMembers(t, zerolog.Nop())
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{members[0].options.ClientURL}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,4 +95,26 @@ func TestAMemberWithoutAMajoritySaysThatItHasMoved(t *testing.T) {
 func memberOptions(t *testing.T, name string) EmbedOptions {
 	t.Helper()
 	return EmbedOptions{Name: name, Dir: t.TempDir(), ClientURL: "http://" + freeAddress(t), PeerURL: "http://" + freeAddress(t), Logger: zerolog.Nop()}
+}
+
+// threeMembers starts a cluster of the members n0, n1 and n2.
+func threeMembers(t *testing.T, logger zerolog.Logger) (members []*server) {
+	t.Helper()
+	var peers []string
+	for i := range 3 {
+		o := memberOptions(t, fmt.Sprint("n", i))
+		members, peers = append(members, &server{t: t, options: o}), append(peers, o.Name+"="+o.PeerURL)
+	}
+	var starts sync.WaitGroup
+	var failed [3]error
+	for i, s := range members {
+		s.options.Members, s.options.Logger = strings.Join(peers, ","), logger
+		t.Cleanup(s.stop)
+		starts.Go(func() { s.running, failed[i] = Embed(t.Context(), s.options) })
+	}
+	starts.Wait()
+	if err := errors.Join(failed[:]...); err != nil {
+		t.Fatal(err)
+	}
+	return members
 }

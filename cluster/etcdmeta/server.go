@@ -8,10 +8,10 @@ import (
 	"errors"
 	"expvar"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +24,6 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 
 	"github.com/rs/zerolog"
 
@@ -245,73 +244,27 @@ func (e *Embedded) Others() (list []string) {
 	return list
 }
 
+// handOverTime is how long a leader that stops waits for its successor, which may be stopping too. By then the others would have elected
+// one; etcd itself waits for 7 s.
+const handOverTime = 2 * time.Second
+
 // Close stops the member.
 func (e *Embedded) Close() {
 	e.stop()
 	e.runs.Wait()
+	// etcd closes these listeners after its clients' last request, which must not meet a stopped server, and before it hands over.
+	e.server.Clients = append(e.server.Clients, closeHook{do: func() { time.AfterFunc(handOverTime, e.server.Server.HardStop) }})
 	e.server.Close()
 	e.peers.close()
 }
 
-// panicAdvice adds advice for the operator to the panic of a member that finds that it has lost entries.
-type panicAdvice struct{ *EmbedOptions }
-
-// OnWrite implements zapcore.CheckWriteHook.
-func (w panicAdvice) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
-	if strings.HasPrefix(e.Message, "tocommit(") {
-		e.Message = fmt.Sprintf("%s is an old copy, or has lost its end. If the node has newer data elsewhere, start it with those alone; "+
-			"else run rabbitmqctl forget_cluster_node %s on another node, and join anew. etcd says: %s", w.Dir, w.Name, e.Message)
-	}
-	zapcore.WriteThenPanic.OnWrite(e, fields)
+// closeHook is a listener that can only be closed.
+type closeHook struct {
+	net.Listener
+	do func()
 }
 
-// zapCore passes etcd's warnings and errors to the log, and drops the rest.
-type zapCore struct{ logger zerolog.Logger }
-
-// The methods of zapcore.Core.
-func (zapCore) Enabled(l zapcore.Level) bool        { return l >= zapcore.WarnLevel }
-func (c zapCore) With([]zapcore.Field) zapcore.Core { return c }
-func (zapCore) Sync() error                         { return nil }
-func (c zapCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.Enabled(e.Level) {
-		return to.AddCore(e, c)
-	}
-	return to
-}
-
-// ignoredWarnings appear at every start and need no action. Those about the storage version come from a member that leads immediately; it
-// checks again every few seconds.
-var ignoredWarnings = []string{
-	"Running http and grpc server on single port", "exceeded recommended request limit", "simple token is not cryptographically signed",
-	"Failed to detect schema version", "failed to update storage version",
-}
-
-// listenerClosed matches the errors with which etcd's servers end at every stop.
-var listenerClosed = regexp.MustCompile(`^(mux: (server|listener) closed|grpc: the server has been stopped|http: Server closed|accept .*: use of closed network connection)$`)
-
-// fieldMax is how many bytes of a field are logged: etcd quotes a slow request in full, and one may have megabytes.
-const fieldMax = 1000
-
-func (c zapCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	if slices.ContainsFunc(ignoredWarnings, func(known string) bool { return strings.HasPrefix(e.Message, known) }) {
-		return nil
-	}
-	all := zapcore.NewMapObjectEncoder()
-	for _, f := range fields {
-		f.AddTo(all)
-	}
-	if text, is := all.Fields["error"].(string); is && listenerClosed.MatchString(text) {
-		return nil
-	}
-	for name, value := range all.Fields {
-		if text, is := value.(string); is && len(text) > fieldMax {
-			all.Fields[name] = strings.ToValidUTF8(text[:fieldMax], "") + "..."
-		}
-	}
-	event := c.logger.Warn()
-	if e.Level > zapcore.WarnLevel {
-		event = c.logger.Error()
-	}
-	event.Fields(all.Fields).Str("from", "etcd").Msg(e.Message)
+func (h closeHook) Close() error {
+	h.do()
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -127,5 +128,28 @@ func TestAStopLogsNoError(t *testing.T) {
 	zap.New(zapCore{s.options.Logger}).Error("setting up serving from embedded etcd failed.", zap.Error(syscall.EMFILE))
 	if logged.Load() != 1 {
 		t.Error("the failure is not logged")
+	}
+}
+
+// TestAMemberThatStopsIsReported by the others, and its streams are not.
+func TestAMemberThatStopsIsReported(t *testing.T) {
+	absent := make(chan struct{})
+	report := sync.OnceFunc(func() { close(absent) })
+	var streams atomic.Int32
+	members := threeMembers(t, zerolog.New(io.Discard).Level(zerolog.WarnLevel).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, text string) {
+		if strings.HasPrefix(text, "peer became inactive") {
+			report()
+		} else if strings.Contains(text, "TCP streaming") {
+			streams.Add(1)
+		}
+	})))
+	members[0].stop()
+	select {
+	case <-absent:
+	case <-time.After(time.Minute):
+		t.Error("no warning says that the member is away")
+	}
+	if n := streams.Load(); n != 0 {
+		t.Errorf("%d warnings are about streams", n)
 	}
 }
