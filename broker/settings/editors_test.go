@@ -87,3 +87,20 @@ func TestTheFirstKeysOfTheAPIsListener(t *testing.T) {
 		}
 	}
 }
+
+// fileWith returns the sources of one file.
+func fileWith(t *testing.T, text string, environ ...string) Sources {
+	t.Helper()
+	return Sources{Files: []string{filepath.Join(write(t, map[string]string{"c.conf": text}), "c.conf")}, Environ: environ}
+}
+
+func TestNoErrorQuotesASecretOfAFile(t *testing.T) {
+	for _, rest := range []string{": canary", ":canary", " canary==", " canary\xe4", " = 'it's canary'", ` = "a"canary`, " = '''a'''canary", " = a$(canary)", " =\ncanary"} {
+		if _, err := Load(fileWith(t, "default_pass"+rest)); err == nil || strings.Contains(err.Error(), "canary") {
+			t.Errorf("%q: %v", rest, err)
+		}
+	}
+	if _, err := Load(fileWith(t, "default_pass = $(SEED_1)")); err == nil || !strings.Contains(err.Error(), "no variable SEED_1") {
+		t.Errorf("a variable that is not set: %v", err)
+	}
+}

@@ -33,7 +33,7 @@ type ParseError struct {
 func (e *ParseError) Error() string { return e.Where + ": " + e.What }
 
 // parse reads lines "key = value" and "include FILES". A # starts a comment anywhere outside quotes. A value may be quoted with ' or "; in
-// three single quotes it may span several lines.
+// three single quotes it may span several lines. No error quotes a value, which may be a secret.
 func parse(name string, text []byte) (lines []line, err error) {
 	scanner := bufio.NewScanner(bytes.NewReader(plaintext.Of(text)))
 	scanner.Buffer(nil, 1<<20)
@@ -50,11 +50,11 @@ func parse(name string, text []byte) (lines []line, err error) {
 		where := fmt.Sprintf("%s:%d", name, number)
 		key, value, found := strings.Cut(content, "=")
 		key = strings.TrimSpace(key)
-		if !utf8.ValidString(content) { // the value may be a secret
-			return nil, &ParseError{where, fmt.Sprintf("the line of %q has characters that are no UTF-8: save the file as UTF-8", key)}
-		}
 		if !found || key == "" || strings.ContainsAny(key, " \t\"'") {
-			return nil, &ParseError{where, fmt.Sprintf("%q is not of the form key = value", content)}
+			return nil, &ParseError{where, "the line is not of the form key = value"}
+		}
+		if !utf8.ValidString(content) {
+			return nil, &ParseError{where, fmt.Sprintf("the line of %q has characters that are no UTF-8: save the file as UTF-8", key)}
 		}
 		one, problem := line{key: key, number: number}, ""
 		if rest, long := strings.CutPrefix(strings.TrimSpace(value), quotes); long {
@@ -87,7 +87,7 @@ func unquoteLong(rest string) (text, problem string) {
 	case !ended:
 		return "", "the three quotes do not end"
 	case behind != "" && behind[0] != '#':
-		return "", fmt.Sprintf("there is %q behind the quotes", behind)
+		return "", "there is text behind the quotes"
 	}
 	return strings.Trim(text, "\r\n"), ""
 }
@@ -101,7 +101,7 @@ func unquote(value string) (text, problem string) {
 		}
 		rest = strings.TrimSpace(rest)
 		if rest != "" && rest[0] != '#' {
-			return "", fmt.Sprintf("there is %q behind the quote", rest)
+			return "", "there is text behind the quote; put a value that contains quotes between " + quotes
 		}
 		return text, ""
 	}

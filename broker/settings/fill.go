@@ -73,6 +73,9 @@ func (f *filling) named(name string, open []string) (string, error) {
 	if s := Find(name); s != nil && !s.Open() && f.values.fallback(s) != "" {
 		return f.values.fallback(s), nil
 	}
+	if s := Find(open[0]); s != nil && s.Secret && f.said[open[0]] != "$("+name+")" { // it may be part of a password
+		return "", errors.New("has a $(NAME), and the environment has no such variable; set it for the broker, or read the value with $(<FILE)")
+	}
 	return "", fmt.Errorf("has $(%s), and the environment has no variable %s; set it for the broker", name, name)
 }
 
