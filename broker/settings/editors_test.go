@@ -104,3 +104,22 @@ func TestNoErrorQuotesASecretOfAFile(t *testing.T) {
 		t.Errorf("a variable that is not set: %v", err)
 	}
 }
+
+func TestTLSOfTheFirstKeysIsNotLost(t *testing.T) {
+	const text = "management.listener.port = 7\nmanagement.listener.ssl = $(TLS)\nzone = $(management.listener.port)"
+	if v := load(t, fileWith(t, text, "TLS=true")); v.Text("management.ssl.port") != "7" || v.Said("management.tcp.port") || v.Text("zone") != "7" {
+		t.Errorf("port %q has TLS, port %q has none", v.Text("management.ssl.port"), v.Text("management.tcp.port"))
+	}
+	for _, variable := range []string{"", "TLS=ture"} {
+		if _, err := Load(fileWith(t, text, variable)); err == nil || !strings.Contains(err.Error(), ":2: management.listener.ssl") {
+			t.Errorf("%q: %v", variable, err)
+		}
+	}
+}
+
+func TestAnOverriddenLineIsNotChecked(t *testing.T) {
+	v := load(t, fileWith(t, "heartbeat = CHANGEME\nqueue_types.stream.enabled = false\nheartbeat = 7\nqueue_types.stream.enabled = true"))
+	if v.Number("heartbeat") != 7 {
+		t.Errorf("heartbeat %s", v.Text("heartbeat"))
+	}
+}

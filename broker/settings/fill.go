@@ -94,9 +94,20 @@ func (p *placed) contents() (text string, is bool, err error) {
 	return strings.TrimRight(string(plaintext.Of(data)), "\r\n"), true, err
 }
 
-// take expands and applies the lines of the files. A line that a later one overrides is not expanded.
+// take applies the lines of the files.
 func (l *loading) take() error {
-	l.lines = renameListener(l.lines)
+	lines, err := l.expanded()
+	if err == nil {
+		lines, err = renameListener(lines)
+	}
+	for i := 0; err == nil && i < len(lines); i++ {
+		err = l.line(&lines[i])
+	}
+	return err
+}
+
+// expanded returns the last line of each key, with its value expanded.
+func (l *loading) expanded() (lines []placed, err error) {
 	f := filling{map[string]string{}, map[string]bool{}, l.environ, l.values}
 	last := map[string]int{}
 	for i := range l.lines {
@@ -111,29 +122,20 @@ func (l *loading) take() error {
 			unread[key] = err
 		}
 	}
-	for i := range l.lines {
-		one := &l.lines[i]
-		value, err := one.value, error(nil)
-		if strings.Contains(value, "$(") {
-			if last[one.key] != i {
-				continue
-			}
-			if err = unread[one.key]; err == nil {
-				value, err = f.named(one.key, nil)
-			}
-		}
-		switch {
-		case err != nil && l.partial:
+	for i, one := range l.lines {
+		if last[one.key] != i {
 			continue
-		case err != nil:
-			return &ParseError{one.where(), one.key + ": " + err.Error()}
 		}
-		one.value = value
-		if err := l.line(one); err != nil {
-			return err
+		if err = unread[one.key]; err == nil {
+			one.value, err = f.named(one.key, nil)
+		}
+		if err == nil {
+			lines = append(lines, one)
+		} else if !l.partial {
+			return nil, &ParseError{one.where(), one.key + ": " + err.Error()}
 		}
 	}
-	return nil
+	return lines, nil
 }
 
 // expandWholeValue expands a variable or flag whose entire value is "$(NAME)", which a shell or a cluster's scheduler has failed to expand.

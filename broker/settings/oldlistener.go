@@ -10,17 +10,17 @@ const oldListener = "management.listener."
 
 // renameListener renames the legacy keys to the current ones: management.ssl. if the listener uses TLS, else management.tcp. A key without
 // a current name is kept.
-func renameListener(lines []placed) []placed {
+func renameListener(lines []placed) (renamed []placed, err error) {
 	kind, secure := "management.tcp.", false
-	for i := range lines {
-		if is, err := boolean(lines[i].value); lines[i].key == oldListener+"ssl" && err == nil {
-			secure = is
+	if i := slices.IndexFunc(lines, func(one placed) bool { return one.key == oldListener+"ssl" }); i >= 0 {
+		if secure, err = boolean(lines[i].value); err != nil {
+			return nil, &ParseError{lines[i].where(), lines[i].key + " " + err.Error()}
 		}
 	}
 	if secure {
 		kind = "management.ssl."
 	}
-	renamed := slices.Clone(lines)
+	renamed = slices.Clone(lines)
 	portless := secure && !slices.ContainsFunc(lines, func(one placed) bool { return one.key == oldListener+"port" })
 	for i := range renamed {
 		one := &renamed[i]
@@ -42,5 +42,5 @@ func renameListener(lines []placed) []placed {
 	}
 	return slices.DeleteFunc(renamed, func(one placed) bool {
 		return one.key == oldListener+"ssl" || one.key == oldListener+"ssl_opts" || !secure && strings.HasPrefix(one.key, oldListener+"ssl_opts.")
-	})
+	}), nil
 }
