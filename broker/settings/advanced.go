@@ -1,9 +1,11 @@
 package settings
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/warrenmq/warren/broker/plaintext"
@@ -15,24 +17,25 @@ const advancedFile = "advanced.config"
 // nothingAdvanced matches a file that sets nothing, once its comments are removed.
 var nothingAdvanced, advancedComment = regexp.MustCompile(`^\[\s*\]\s*\.?$|^$`), regexp.MustCompile(`(?m)%.*$`)
 
-// advanced warns about a non-empty advanced.config that RabbitMQ would read: the one that its variable names, or the one next to rabbitmq.conf.
-func (l *loading) advanced() {
+// advanced warns about the non-empty files in Erlang that RabbitMQ would read: rabbitmq.config and advanced.config.
+func (l *loading) advanced(from Sources) {
 	var files []string
-	if said := l.environ["RABBITMQ_ADVANCED_CONFIG_FILE"]; said != "" {
-		files = []string{said, said + ".config"} // RabbitMQ accepts both
-	} else {
-		for _, file := range l.values.Files {
-			if filepath.Base(file) == "rabbitmq.conf" {
-				files = append(files, filepath.Join(filepath.Dir(file), advancedFile))
-			}
+	advanced := l.environ["RABBITMQ_ADVANCED_CONFIG_FILE"]
+	if advanced != "" {
+		files = []string{advanced, advanced + ".config"} // RabbitMQ accepts both
+	}
+	said, _ := l.name(from, "config")
+	for _, file := range slices.Concat([]string{said}, from.Files, l.values.Files) {
+		if file = filepath.Clean(strings.TrimSuffix(file, ".conf")); filepath.Base(file) == "rabbitmq" {
+			files = append(files, file+".config", cmp.Or(advanced, filepath.Join(filepath.Dir(file), advancedFile)))
 		}
 	}
-	for _, file := range files {
+	slices.Sort(files)
+	for _, file := range slices.Compact(files) {
 		text, err := os.ReadFile(file)
 		if err != nil || nothingAdvanced.MatchString(strings.TrimSpace(advancedComment.ReplaceAllString(string(plaintext.Of(text)), ""))) {
 			continue
 		}
 		l.warn("%s is not read: most of what can stand in it has a key of its own in rabbitmq.conf, see warren config list", file)
-		return
 	}
 }

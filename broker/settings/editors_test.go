@@ -123,3 +123,17 @@ func TestAnOverriddenLineIsNotChecked(t *testing.T) {
 		t.Errorf("heartbeat %s", v.Text("heartbeat"))
 	}
 }
+
+// TestErlangFilesAreNotSilent also where there is no rabbitmq.conf.
+func TestErlangFilesAreNotSilent(t *testing.T) {
+	for _, name := range []string{"advanced.config", "rabbitmq.config"} {
+		dir := write(t, map[string]string{name: `[{rabbit, [{tcp_listeners, [{"127.0.0.1", 5672}]}]}].`})
+		for _, from := range []Sources{
+			{Files: []string{filepath.Join(dir, "rabbitmq.conf")}}, {Environ: []string{"RABBITMQ_CONFIG_FILE=" + filepath.Join(dir, "rabbitmq")}},
+		} {
+			if v := load(t, from); strings.Count(strings.Join(v.Warnings, "\n"), name+" is not read") != 1 {
+				t.Errorf("%s: %q", name, v.Warnings)
+			}
+		}
+	}
+}

@@ -103,7 +103,7 @@ func Load(from Sources) (*Values, error) {
 	if err := l.files(from); err != nil {
 		return nil, err
 	}
-	l.advanced()
+	l.advanced(from)
 	if err := l.take(); err != nil {
 		return nil, err
 	}
