@@ -137,3 +137,12 @@ func TestErlangFilesAreNotSilent(t *testing.T) {
 		}
 	}
 }
+
+// TestAPatternSkipsDirectories, such as those of a mounted ConfigMap.
+func TestAPatternSkipsDirectories(t *testing.T) {
+	dir := write(t, map[string]string{"d/..data/a.conf": "heartbeat = 1", "d/a.conf": "heartbeat = 2", "d/old/a.conf": "heartbeat = 3"})
+	v := load(t, Sources{Environ: []string{"RABBITMQ_CONFIG_FILES=" + filepath.Join(dir, "d", "*")}})
+	if v.Number("heartbeat") != 2 {
+		t.Errorf("heartbeat %s", v.Text("heartbeat"))
+	}
+}

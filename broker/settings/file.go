@@ -118,7 +118,9 @@ func filesOf(path string) ([]string, error) {
 	info, err := os.Stat(path)
 	switch target, _ := os.Readlink(path); {
 	case isPattern(path) && (isAbsent(path) || err != nil && runtime.GOOS == "windows"): // on Windows no file can have such a name
-		return glob(path)
+		list, err := glob(path)
+		// A directory named *.conf stays an error: it is left by a failed mount of a file.
+		return slices.DeleteFunc(list, func(file string) bool { return isDir(file) && filepath.Ext(file) != ".conf" }), err
 	case err != nil && target != "":
 		return nil, fmt.Errorf("%w (it is a link to %s)", err, target)
 	case err != nil:
