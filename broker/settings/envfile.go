@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/warrenmq/warren/broker/plaintext"
@@ -58,7 +59,7 @@ func (l *loading) envFile(file string) error {
 		}
 		written[name] = value
 		name = rabbitPrefix + short
-		if !used[name] {
+		if !used[name] && (!slices.Contains(erlangVariables, name) || !strings.Contains(value, "-rabbit")) {
 			l.warn("%s: %s has no effect in Warren", where, name)
 			continue
 		}

@@ -107,6 +107,7 @@ func Load(from Sources) (*Values, error) {
 	if err := l.take(); err != nil {
 		return nil, err
 	}
+	l.erlangArguments()
 	if err := l.variables(); err != nil {
 		return nil, err
 	}
