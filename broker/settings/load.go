@@ -48,7 +48,7 @@ var harmlessValues = map[string][]string{
 
 // isKnown reports whether a key is one of RabbitMQ's that has no effect here.
 func isKnown(key string) bool {
-	words := strings.Split(key, ".")
+	words := Split(key)
 	if withoutEffect()[key] || len(words) > 1 && slices.Contains(ignoredPrefixes, words[0]) {
 		return true
 	}

@@ -31,7 +31,7 @@ var safetyKeys = []safetyKey{
 
 // checkUnsupported returns the reason to reject a line, "" if there is none. so means that the line matches what Warren does anyway.
 func checkUnsupported(key, value string) (why string, so bool) {
-	words := strings.Split(key, ".")
+	words := Split(key)
 	for _, r := range safetyKeys {
 		if !fits(strings.Split(r.name, "."), words) {
 			continue

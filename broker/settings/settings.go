@@ -69,13 +69,24 @@ func Find(key string) *Setting {
 	if i, ok := known.exact[key]; ok {
 		return &List[i]
 	}
-	words := strings.Split(key, ".")
+	words := Split(key)
 	for _, i := range known.open {
 		if fits(strings.Split(List[i].Name, "."), words) {
 			return &List[i]
 		}
 	}
 	return nil
+}
+
+// Split returns the words of a key as they are written. A dot behind a backslash is part of its word.
+func Split(key string) (words []string) {
+	start := 0
+	for i := range key {
+		if key[i] == '.' && !strings.HasSuffix(key[:i], `\`) {
+			words, start = append(words, key[start:i]), i+1
+		}
+	}
+	return append(words, key[start:])
 }
 
 // fits reports whether a key's words match those of a name, in which "$name" matches any word.

@@ -206,7 +206,7 @@ func (v *Values) Each(name string) (words []string, values map[string]Value) {
 	}
 	for key, said := range v.set {
 		if said.Setting.Name == name {
-			word := strings.Split(key, ".")[at]
+			word := Split(key)[at]
 			words = append(words, word)
 			values[word] = said
 		}

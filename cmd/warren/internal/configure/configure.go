@@ -135,10 +135,13 @@ func named(v *settings.Values, name string) map[string]string {
 	all := map[string]string{}
 	_, values := v.Each(name)
 	for word, value := range values {
-		all[word] = value.Text
+		all[unescaped(word)] = value.Text
 	}
 	return all
 }
+
+// unescaped returns the name that a word of a key stands for.
+func unescaped(word string) string { return strings.ReplaceAll(word, `\.`, ".") }
 
 // anonymous returns the user that ANONYMOUS logs in as; "none" if the user or the password is empty.
 func anonymous(v *settings.Values) string {
@@ -174,7 +177,7 @@ func defaults(v *settings.Values, c *broker.Config) {
 	tags, values := v.Each("default_user_tags.$tag")
 	for _, tag := range tags {
 		if values[tag].True() {
-			c.Defaults.Record.Tags = append(c.Defaults.Record.Tags, tag)
+			c.Defaults.Record.Tags = append(c.Defaults.Record.Tags, unescaped(tag))
 		}
 	}
 	if len(tags) == 0 {
@@ -191,7 +194,7 @@ func loopbackOnly(v *settings.Values) []string {
 	}
 	for _, name := range names {
 		if values[name].True() {
-			only = append(only, name)
+			only = append(only, unescaped(name))
 		}
 	}
 	return only

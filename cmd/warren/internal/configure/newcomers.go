@@ -27,7 +27,7 @@ func newcomers(v *settings.Values) (list []topology.Newcomer, err error) {
 			return everything
 		}
 		list = append(list, topology.Newcomer{
-			Name: name, VHosts: vhosts, Configure: permission("configure"), Write: permission("write"), Read: permission("read"),
+			Name: unescaped(name), VHosts: vhosts, Configure: permission("configure"), Write: permission("write"), Read: permission("read"),
 			Record: func() (topology.UserRecord, error) { return newcomer(of, algorithm) },
 		})
 	}

@@ -79,7 +79,7 @@ func vhostPolicies(v *settings.Values) (list []topology.VHostPolicy, err error) 
 				definition[dashed(strings.TrimPrefix(word, "classic_queues."))] = json.Number(value.Text)
 			}
 		}
-		p := topology.VHostPolicy{Name: id}
+		p := topology.VHostPolicy{Name: unescaped(id)}
 		if p.VHosts, err = pattern.Compile(cmp.Or(of["vhost_pattern"].Text, everything)); err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/warrenmq/warren/broker/auth/tokens"
 	"github.com/warrenmq/warren/broker/settings"
@@ -64,7 +65,7 @@ func resourceServers(v *settings.Values) map[string]string {
 		if id = cmp.Or(id, v.Text(oauth+".default_oauth_provider")); id == "" {
 			return oauth
 		}
-		return oauth + ".oauth_providers." + id
+		return oauth + ".oauth_providers." + strings.ReplaceAll(id, ".", `\.`)
 	}
 	servers := map[string]string{}
 	if id := v.Text(oauth + ".resource_server_id"); id != "" {
@@ -72,7 +73,7 @@ func resourceServers(v *settings.Values) map[string]string {
 	}
 	for _, name := range namesBelow(v, oauth+".resource_servers") {
 		key := oauth + ".resource_servers." + name
-		servers[cmp.Or(v.Text(key+".id"), name)] = provider(v.Text(key + ".oauth_provider_id"))
+		servers[cmp.Or(v.Text(key+".id"), unescaped(name))] = provider(v.Text(key + ".oauth_provider_id"))
 	}
 	return servers
 }
@@ -92,7 +93,7 @@ func pageServer(v *settings.Values, id, provider string) (server map[string]any,
 	own := map[string]string{}
 	for _, name := range namesBelow(v, pageSettings+"oauth_resource_servers") {
 		prefix := pageSettings + "oauth_resource_servers." + name
-		if cmp.Or(v.Text(prefix+".id"), name) == id {
+		if cmp.Or(v.Text(prefix+".id"), unescaped(name)) == id {
 			own = below(v, prefix)
 			addParameters(v, prefix+".", server)
 		}

@@ -24,7 +24,7 @@ func (l *logins) tokens() (auth.Backend, error) {
 		if err != nil {
 			return nil, err
 		}
-		issuers[name] = issuer
+		issuers[unescaped(name)] = issuer
 	}
 	own, err := l.issuer(oauth)
 	if err != nil {
@@ -45,7 +45,7 @@ func (l *logins) tokens() (auth.Backend, error) {
 	for _, name := range namesBelow(v, oauth+".resource_servers") {
 		key := oauth + ".resource_servers." + name
 		s := *first
-		s.ID = cmp.Or(v.Text(key+".id"), name)
+		s.ID = cmp.Or(v.Text(key+".id"), unescaped(name))
 		if !v.Said(oauth + ".scope_prefix") {
 			s.Prefix = s.ID + "."
 		}
@@ -69,9 +69,10 @@ func (l *logins) tokens() (auth.Backend, error) {
 
 // namesBelow returns the words that follow a prefix in the keys that are set.
 func namesBelow(v *settings.Values, prefix string) (names []string) {
-	for rest := range below(v, prefix) {
-		name, _, _ := strings.Cut(rest, ".")
-		names = append(names, name)
+	for _, value := range v.All() {
+		if rest, is := strings.CutPrefix(value.Key, prefix+"."); is {
+			names = append(names, settings.Split(rest)[0])
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -82,7 +83,7 @@ func below(v *settings.Values, prefix string) map[string]string {
 	found := map[string]string{}
 	for _, value := range v.All() {
 		if rest, is := strings.CutPrefix(value.Key, prefix+"."); is {
-			found[rest] = value.Text
+			found[unescaped(rest)] = value.Text
 		}
 	}
 	return found
@@ -94,7 +95,7 @@ func ordered(v *settings.Values, prefix string) (list []string) {
 	names := namesBelow(v, prefix)
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(number(a), number(b)) })
 	for _, name := range names {
-		list = append(list, values[name])
+		list = append(list, values[unescaped(name)])
 	}
 	return list
 }
@@ -122,17 +123,17 @@ func readServer(v *settings.Values, key string, s *tokens.Server) {
 	if names := ordered(v, key+".preferred_username_claims"); len(names) > 0 {
 		s.NameClaims = names
 	}
-	said := below(v, key+".scope_aliases")
-	if len(said) == 0 {
-		return
+	names := namesBelow(v, key+".scope_aliases")
+	if len(names) > 0 {
+		s.Aliases = map[string][]string{}
 	}
-	s.Aliases = map[string][]string{}
-	for name, text := range said {
-		switch n, part, indexed := strings.Cut(name, "."); {
-		case !indexed:
-			s.Aliases[name] = strings.Fields(text)
-		case part == "alias":
-			s.Aliases[text] = strings.Fields(said[n+".scope"])
+	for _, name := range names {
+		at := key + ".scope_aliases." + name
+		if v.Said(at) {
+			s.Aliases[unescaped(name)] = strings.Fields(v.Text(at))
+		}
+		if v.Said(at + ".alias") {
+			s.Aliases[v.Text(at+".alias")] = strings.Fields(v.Text(at + ".scope"))
 		}
 	}
 }
