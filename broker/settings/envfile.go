@@ -63,6 +63,9 @@ func (l *loading) envFile(file string) error {
 			l.warn("%s: %s has no effect in Warren", where, name)
 			continue
 		}
+		if shellSyntax.MatchString(line) {
+			l.warn("%s: unlike a shell, Warren takes ~, ; and inner quotes as part of the value of %s", where, name)
+		}
 		said[name] = value
 	}
 	for name, value := range said {
@@ -72,6 +75,9 @@ func (l *loading) envFile(file string) error {
 	}
 	return nil
 }
+
+// shellSyntax matches an unquoted value that a shell would change. Warren keeps it as written, since it may name the data directory.
+var shellSyntax = regexp.MustCompile(`^[^=]*=(~|[^'"\s]+['";])`)
 
 // secretLine matches the lines that no message may quote.
 var secretLine = regexp.MustCompile(`(?i)PASS|COOKIE|SECRET`)

@@ -106,3 +106,14 @@ func rewrite(t *testing.T, file, what, with string) {
 		t.Fatal(err)
 	}
 }
+
+func TestWhatAShellReadsOtherwiseIsAWarning(t *testing.T) {
+	for line, want := range map[string]int{
+		`NODENAME=rabbit@"host"`: 1, "DEFAULT_PASS=canary;": 1, "MNESIA_BASE=~/data": 1, `DEFAULT_PASS='~a;"'`: 0, "DEFAULT_PASS=a~b # it's a=b;": 0,
+	} {
+		v := load(t, Sources{EnvFile: filepath.Join(write(t, map[string]string{"env": line}), "env")})
+		if len(v.Warnings) != want || strings.Contains(strings.Join(v.Warnings, ""), "canary") {
+			t.Errorf("%s: %q", line, v.Warnings)
+		}
+	}
+}
