@@ -113,12 +113,14 @@ func (r *reader) newChannel(f protocol.Frame) {
 	c.next = c.base + 1
 	r.lives++
 	r.channels[c.number] = c
-	delete(r.closed, c.number)
 	r.tellChannel("channel.created", c.number)
-	r.orderPassable(func(w *writer) {
-		w.addChannel(c)
-		w.reply(c.number, &protocol.ChannelOpenOk{})
-	})
+	if before := r.closed[c.number]; before != nil && before.answered.Load() == 0 {
+		r.park(c)
+		r.orderPassable(func(w *writer) { w.reopenChannel(c) })
+	} else {
+		r.orderPassable(func(w *writer) { w.openChannel(c) })
+	}
+	delete(r.closed, c.number)
 }
 
 // livesShift separates the message numbers of successive channels: a confirm that arrives after its channel was closed must not be

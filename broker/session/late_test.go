@@ -117,3 +117,17 @@ func TestAChannelIsOpenedAgainRightBehindItsError(t *testing.T) {
 		}
 	})
 }
+
+// TestAChannelIsOpenedAgainRightBehindItsClose: the old one gets its answers first.
+func TestAChannelIsOpenedAgainRightBehindItsClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(10)
+		n.slow.Store(true)
+		p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true}, &protocol.ChannelClose{}, &protocol.ChannelOpen{}, &protocol.BasicGet{Queue: "q"})
+		want[*protocol.QueueDeclareOk](p)
+		want[*protocol.ChannelCloseOk](p)
+		want[*protocol.ChannelOpenOk](p)
+		want[*protocol.BasicGetEmpty](p)
+	})
+}

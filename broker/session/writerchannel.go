@@ -34,6 +34,7 @@ type writerChannel struct {
 	spans     map[uint64]trace.Span // of unsettled deliveries, by tag
 	left      bool                  // its messages were requeued: nothing more is delivered
 	closed    bool
+	successor *channel // waits for its number
 }
 
 // delivered describes a chunk of unacknowledged deliveries, whose tags and consumer message numbers increase in step.
@@ -98,6 +99,21 @@ func (w *writer) addChannel(c *channel) {
 		number: c.number, channel: c, consumers: map[string]*consumer{}, base: c.base, next: 1, confirms: confirms{lowest: c.base + 1},
 	}
 	w.lastOut = nil
+}
+
+func (w *writer) openChannel(c *channel) {
+	w.addChannel(c)
+	w.reply(c.number, &protocol.ChannelOpenOk{})
+}
+
+// reopenChannel opens and resumes a channel once the previous one with its number has been sent close-ok.
+func (w *writer) reopenChannel(c *channel) {
+	if o := w.channels[c.number]; o != nil {
+		o.successor = c
+		return
+	}
+	w.openChannel(c)
+	w.resume(c)
 }
 
 // channel returns the channel with this number, or nil.
@@ -248,6 +264,9 @@ func (w *writer) closeChannel(c *channel) {
 	last.then = func(w *writer) {
 		w.freeChannel(c)
 		c.closed.answered.Store(time.Now().UnixNano())
+		if o.successor != nil {
+			w.reopenChannel(o.successor)
+		}
 	}
 	w.promiseAnswer(o, last)
 	answer := func() { w.fulfil(last, &protocol.ChannelCloseOk{}) }
