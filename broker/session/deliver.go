@@ -136,7 +136,7 @@ func (w *writer) send(c *consumer, e *group.Event) {
 	if c.withdrawn && !e.NoAck {
 		return
 	}
-	if w.mute || w.broken || !e.NoAck && (w.stop.refusal != nil || w.stop.begun && c.noAck) { // sending would earn credit for more, and might settle them
+	if w.mute || w.broken || !e.NoAck && (w.stop.refusal != nil || c.noAck && (w.stop.begun || w.torn)) { // sending would earn credit for more, and might settle them
 		c.skipped = c.skipped || c.noAck && !e.NoAck
 		return
 	}
@@ -287,7 +287,7 @@ func withCounts(props []byte, e *group.Event) []byte {
 
 // got replies to basic.get with a message.
 func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
-	if c.noAck && !e.NoAck && (w.mute || w.broken) { // it cannot be sent, so it must not be settled: the teardown requeues it
+	if c.noAck && !e.NoAck && (w.mute || w.broken || w.torn) { // it cannot be both sent and settled: the teardown requeues it
 		return
 	}
 	var m message.Message

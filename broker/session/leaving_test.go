@@ -267,3 +267,26 @@ func TestAGetThatCrossesTheCloseOfItsConnection(t *testing.T) {
 		})
 	}
 }
+
+// TestANoAckDeliveryThatCrossesTheCloseComesOnce: a replicated queue takes it back, so it is not sent as well.
+func TestANoAckDeliveryThatCrossesTheCloseComesOnce(t *testing.T) {
+	for _, request := range []protocol.Method{&protocol.BasicGet{Queue: "q", NoAck: true}, &protocol.BasicConsume{Queue: "q", NoAck: true, NoWait: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			n.env.Replicated = true
+			p := n.pipe(0)
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true})
+			want[*protocol.QueueDeclareOk](p)
+			p.write(publishesTo("q", 1, 1, 0))
+			n.hold()
+			p.send(1, request)
+			p.send(0, &protocol.ConnectionClose{})
+			synctest.Wait()
+			n.lift()
+			want[*protocol.ConnectionCloseOk](p)
+			if n.ready("q") != 1 {
+				t.Error("the message is lost")
+			}
+		})
+	}
+}
