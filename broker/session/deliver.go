@@ -2,6 +2,7 @@ package session
 
 import (
 	"cmp"
+	"maps"
 	"net"
 	"slices"
 
@@ -28,7 +29,7 @@ func (w *writer) deliver(e *group.Event) {
 }
 
 func (w *writer) deliverTo(c *consumer, e *group.Event) {
-	if c.onChannel.left {
+	if c.onChannel.left && !e.NoAck {
 		return // its deliveries have been requeued
 	}
 	if c.held {
@@ -97,15 +98,15 @@ func (w *writer) returnHeld(c *consumer) {
 	}
 }
 
-// returnAllHeld requeues all held-back deliveries at teardown, which would otherwise requeue them as if they had been delivered. Their
-// channel is left as by channel.close, which keeps them behind the deliveries that were sent. When the broker is stopping, those must not
+// returnAllHeld requeues all held-back deliveries at teardown, which would otherwise requeue them as if they had been delivered. The
+// channels are left as by channel.close, which keeps them behind the deliveries that were sent. When the broker is stopping, those must not
 // count as failed and auto-delete queues must stay, so both are left to queue.Down.
 func (w *writer) returnAllHeld(stopping bool) {
 	withdraw := func(c *consumer) {
 		switch q := w.env.Editor.Catalog().QueueByID(c.queue); {
-		case c.gone:
+		case c.gone, c.onChannel.left:
 		case !stopping:
-			w.abandon(c.onChannel, func() {})
+			w.leaveAll()
 		case q == nil || !q.AutoDelete:
 			c.gone = true
 			w.propose(c.group, &queue.Detach{Consumer: c.id}) // first, or it would get them again
@@ -121,6 +122,22 @@ func (w *writer) returnAllHeld(stopping bool) {
 	for _, c := range w.consumers {
 		if w.endsResting(c) || c.skipped {
 			withdraw(c)
+		}
+	}
+}
+
+// leaveAll leaves every channel, because what one requeues may be given to another. Consumers whose queues would not get it back are
+// detached first. The newest go first, so that a single active consumer is not succeeded by one of this connection.
+func (w *writer) leaveAll() {
+	consumers := slices.SortedFunc(maps.Values(w.consumers), func(a, b *consumer) int { return cmp.Compare(b.id, a.id) })
+	for _, c := range consumers {
+		if c.queueNoAck {
+			w.propose(c.group, &queue.Detach{Consumer: c.id})
+		}
+	}
+	for _, c := range consumers {
+		if !c.onChannel.left {
+			w.leave(c.onChannel, func() {})
 		}
 	}
 }

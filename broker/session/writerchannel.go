@@ -277,10 +277,25 @@ func (w *writer) closeChannel(c *channel) {
 	w.abandon(o, answer)
 }
 
-// abandon requeues everything the channel holds and detaches its consumers. then is called once that is done.
+// abandon is leave for a channel that ends before its connection. It also forgets the channel's consumers, deliveries and confirms.
 func (w *writer) abandon(o *writerChannel, then func()) {
 	w.closeSettling()
 	w.stopwatch.forget(o.number)
+	for _, c := range o.consumers {
+		w.tellConsumerGone(c)
+	}
+	clear(o.consumers)
+	w.mark(o)
+	o.unacked, o.waiting, o.sent = ledger.Ledger[delivered]{}, nil, 0
+	o.confirms = confirms{}
+	for _, c := range w.leave(o, then) {
+		c.gone = true
+		delete(w.consumers, c.id)
+	}
+}
+
+// leave requeues everything the channel holds, and detaches and returns its consumers. then is called once their queues have done that.
+func (w *writer) leave(o *writerChannel, then func()) (consumers []*consumer) {
 	o.left = true
 	open := 1
 	done := func() {
@@ -299,8 +314,7 @@ func (w *writer) abandon(o *writerChannel, then func()) {
 			leave[c.group] = l
 		}
 		l.Seen = append(l.Seen, queue.Seen{Consumer: c.id, Number: c.seen})
-		c.gone = true
-		delete(w.consumers, c.id)
+		consumers = append(consumers, c)
 	}
 	for id, l := range leave {
 		l.Request = w.request(func(group.Event) { done() })
@@ -308,12 +322,6 @@ func (w *writer) abandon(o *writerChannel, then func()) {
 			open++
 		}
 	}
-	for _, c := range o.consumers {
-		w.tellConsumerGone(c)
-	}
-	clear(o.consumers)
-	w.mark(o)
-	o.unacked, o.waiting, o.sent = ledger.Ledger[delivered]{}, nil, 0
-	o.confirms = confirms{}
 	done()
+	return consumers
 }
