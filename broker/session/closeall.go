@@ -25,6 +25,7 @@ const (
 // stop is the state of a connection that the broker closes. owner: the writer
 type stop struct {
 	begun    bool            // no-ack consumers are ending, and no new one starts
+	ended    []func()        // called when they have ended; nil from then on
 	refusal  *protocol.Error // why it is closed; nil while it is still served
 	waiting  bool            // connection.close and the teardown wait for the consumers
 	teardown func()          // the delayed teardown
@@ -121,15 +122,18 @@ func (w *writer) beginStop(refusal *protocol.Error) {
 // keeps its consumer until the teardown, so that it outlasts a restart: see queueMustRetain. So does an exclusive one, which
 // the client's last frames may still name, and whose messages go with it anyway.
 func (w *writer) endNoAck(then func()) {
-	if w.stop.begun || w.torn {
+	if w.stop.begun && w.stop.ended == nil || w.torn {
 		then()
 		return
 	}
+	if w.stop.ended = append(w.stop.ended, then); w.stop.begun {
+		return
+	}
 	w.stop.begun = true
-	ended, open := sync.OnceFunc(then), 1
+	open := 1
 	answered := func() {
 		if open--; open == 0 {
-			ended()
+			w.noAckEnded()
 		}
 	}
 	for _, c := range w.consumers {
@@ -145,7 +149,15 @@ func (w *writer) endNoAck(then func()) {
 	}
 	w.flush()
 	if answered(); open > 0 {
-		time.AfterFunc(stalledTime, func() { w.box.order(func(*writer) { ended() }) })
+		time.AfterFunc(stalledTime, func() { w.box.order((*writer).noAckEnded) })
+	}
+}
+
+func (w *writer) noAckEnded() {
+	ended := w.stop.ended
+	w.stop.ended = nil
+	for _, then := range ended {
+		then()
 	}
 }
 

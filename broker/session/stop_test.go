@@ -166,3 +166,26 @@ func TestAShortHeartbeatDoesNotCutAStopShort(t *testing.T) {
 		}
 	})
 }
+
+// TestASecondCloseWaitsForNoAckConsumersToo: here an operator closes a connection during a drain.
+func TestASecondCloseWaitsForNoAckConsumersToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.fill("q", 3)
+		n.hold()
+		p.send(1, &protocol.BasicConsume{Queue: "q", NoAck: true})
+		sent := make(chan int)
+		go func() { sent <- p.messagesUntilEnd() }()
+		synctest.Wait()
+		forced := protocol.Errorf(protocol.CodeConnectionForced, "closed")
+		go n.env.Registry.CloseAll(forced)
+		synctest.Wait()
+		n.env.Registry.Each(func(s *Session) { s.Close(forced) })
+		synctest.Wait()
+		n.lift()
+		if got := <-sent; got+n.ready("q") != 3 {
+			t.Errorf("%d of 3 messages were sent, and %d are in the queue", got, n.ready("q"))
+		}
+	})
+}
