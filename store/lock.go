@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -35,7 +37,7 @@ func checkAndLock(dir string, fs vfs.FS) (*pebble.Lock, error) {
 const lockFile = "LOCK"
 
 func lockDir(dir string, fsys vfs.FS) (*pebble.Lock, error) {
-	lock, err := pebble.LockDirectory(dir, fsys)
+	lock, err := pebble.LockDirectory(realName(dir, fsys), fsys)
 	var path *fs.PathError
 	switch {
 	case errors.As(err, &path): // the lock file could not be created
@@ -44,6 +46,21 @@ func lockDir(dir string, fsys vfs.FS) (*pebble.Lock, error) {
 		return nil, fmt.Errorf("%s: %w (%w)", dir, ErrInUse, err)
 	}
 	return lock, nil
+}
+
+// realName returns the absolute path of a directory, without links. The system's lock does not hold against its own process, and Pebble
+// tells the locks of a process apart by name.
+func realName(dir string, fsys vfs.FS) string {
+	if fsys != vfs.Default && fsys != (onlyReading{vfs.Default}) {
+		return dir
+	}
+	name, _ := filepath.Abs(dir)
+	name, _ = filepath.EvalSymlinks(name)
+	given, _ := os.Stat(dir)
+	if found, _ := os.Stat(name); !os.SameFile(given, found) { // after an error, or if ".." follows a link
+		return dir
+	}
+	return name
 }
 
 // onlyReading is a file system for locking a directory that is not to be changed. It creates no lock file, which the broker's user might
