@@ -82,7 +82,7 @@ type Group struct {
 	debts               []liveBytesDelta // changes in live bytes, passed to the log after the effects are performed
 	outgo               outgoing
 	backlog             backlog
-	timer               *time.Timer
+	timer               atomic.Pointer[time.Timer]
 	leaving             int                          // deleted queues whose metadata are not gone yet
 	ended               bool                         // the last command deleted a queue: its answer waits for the metadata
 	mayHaveParked       atomic.Bool                  // messages may be parked for queues that the metadata do not have
@@ -197,7 +197,10 @@ func (g *Group) Damage() error { return g.log.Damage() }
 func Serves(damage error) bool { return damage == nil || errors.Is(damage, oplog.ErrPartly) }
 
 // Close stops the log, and with it the group.
-func (g *Group) Close() error { return g.log.Close() }
+func (g *Group) Close() error {
+	defer g.setTimer(nil)
+	return g.log.Close()
+}
 
 func (g *Group) apply(entries []oplog.Entry) {
 	g.effects = g.effects[:0]
@@ -280,9 +283,7 @@ func (g *Group) lead(leading bool) {
 		g.reconciled = false
 		g.following.Unlock()
 		g.forget()
-		if g.timer != nil {
-			g.timer.Stop()
-		}
+		g.setTimer(nil)
 		return
 	}
 	g.awaitsFirstDelivery = g.hooks.Delivered != nil && g.set.Holds()

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -26,6 +28,7 @@ type host struct {
 	machine oplog.Machine
 	cold    atomic.Bool   // what was written has left the memory
 	lost    atomic.Bool   // and the disk
+	failing atomic.Bool   // reads fail, and nothing is damaged
 	deposed atomic.Bool   // another member leads, and this one does not know: nothing is committed
 	hole    atomic.Uint32 // the offset of a byte that was packed away; 0: none was
 	reading func()        // is called for each read from the disk; nil: nothing is
@@ -52,6 +55,9 @@ func (l *coldLog) Propose(b oplog.Batch) error {
 func (l *coldLog) Read(s oplog.Span) ([]byte, error) {
 	if l.host.lost.Load() {
 		return nil, fmt.Errorf("%w: a test says so", oplog.ErrDamaged)
+	}
+	if l.host.failing.Load() {
+		return nil, syscall.EMFILE
 	}
 	if at := l.host.hole.Load(); at != 0 && s.Offset <= at && at < s.Offset+s.Length {
 		return nil, fmt.Errorf("%w: %w", oplog.ErrDamaged, oplog.ErrGone)
@@ -367,4 +373,20 @@ func TestAClosedGroupTakesNothing(t *testing.T) {
 		t.Error("a closed group takes more")
 	}
 	w.group.Follow([]topology.QueueChange{{Before: q}})
+}
+
+// TestAClosedGroupHasNoTimer, which would keep it and its broker in memory until a message expires.
+func TestAClosedGroupHasNoTimer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ticks atomic.Int64
+		w := newWorld(t, func(h *Hooks) { h.Serving = func() bool { ticks.Add(1); return true } })
+		q := w.declare("q", protocol.Field{Key: "x-message-ttl", Value: int32(60_000)})
+		w.group.Follow([]topology.QueueChange{{After: q}})
+		w.publish(0, q.ID, "a")
+		w.must(w.group.Close())
+		time.Sleep(time.Hour)
+		if ticks.Load() > 0 {
+			t.Error("it ticks")
+		}
+	})
 }

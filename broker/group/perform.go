@@ -191,10 +191,14 @@ func (g *Group) releaseHeld() {
 // wakeAt arms the timer for a Tick at a log time.
 func (g *Group) wakeAt(at int64) {
 	wait := time.Duration(max(at-g.log.Now(), 0)) * time.Millisecond
-	if g.timer != nil {
-		g.timer.Stop()
+	g.setTimer(time.AfterFunc(wait, g.Tick))
+}
+
+// setTimer stops the timer and replaces it. next may be nil.
+func (g *Group) setTimer(next *time.Timer) {
+	if last := g.timer.Swap(next); last != nil {
+		last.Stop()
 	}
-	g.timer = time.AfterFunc(wait, g.Tick)
 }
 
 // Tick lets the machine do what is due by now. While no client can connect, an unused queue gets a new lease instead of expiring.

@@ -135,6 +135,24 @@ func TestAConsumerGoesOnBehindWhatIsDamaged(t *testing.T) {
 	})
 }
 
+// TestAFailedReadDropsNothing unless the message is damaged.
+func TestAFailedReadDropsNothing(t *testing.T) {
+	w := newWorld(t)
+	w.propose(&queue.Declare{Queue: 6, VHost: "/", Name: "q", Config: queue.DefaultConfig()})
+	w.publish(0, 6, "whole")
+	w.want() // it is applied
+	w.host.cold.Store(true)
+	w.host.failing.Store(true)
+	w.propose(&queue.Attach{Queue: 6, Consumer: 1, Request: 1, Channel: 1, Window: 1 << 20})
+	w.onMachine(func(*queue.Set) {}) // behind this it is read
+	w.want("answer to 1")
+	w.onMachine(func(s *queue.Set) {
+		if c, _ := s.Counts(6); c.Ready+c.Unacked != 1 {
+			t.Errorf("%+v", c)
+		}
+	})
+}
+
 // TestAMessageThatWasPackedAwayCostsNoOther, though its neighbours are read together with it.
 func TestAMessageThatWasPackedAwayCostsNoOther(t *testing.T) {
 	w := newWorld(t)

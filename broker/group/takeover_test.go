@@ -102,3 +102,15 @@ func TestALeaderWaitsForNoRevisionThatTheStoreLacks(t *testing.T) {
 	w.onMachine(func(*queue.Set) {})
 	w.want(fmt.Sprintf("%v 1 and 0 more", queue.Confirm))
 }
+
+// TestANewLeaderForwardsTheLettersThatWait, though no further message dies.
+func TestANewLeaderForwardsTheLettersThatWait(t *testing.T) {
+	woken := false
+	w := newWorld(t, func(h *Hooks) { h.DeadLetters = func(*Group, queue.ID) { woken = true } })
+	w.letterOf(w.declare("q", protocol.Field{Key: "x-dead-letter-exchange", Value: "x"}, protocol.Field{Key: "x-max-length", Value: int32(0)}))
+	w.lead(false)
+	woken = false
+	if w.lead(true); !woken {
+		t.Error("the forwarder is not woken")
+	}
+}
