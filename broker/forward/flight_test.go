@@ -80,6 +80,12 @@ func outboxOf(t *testing.T, to dispatch.Groups) (f *Forwarder, id queue.ID) {
 // outboxesOf makes so many.
 func outboxesOf(t *testing.T, to dispatch.Groups, queues int) (f *Forwarder, ids []queue.ID) {
 	t.Helper()
+	return outboxesOn(t, &faultyLog{}, to, queues)
+}
+
+// outboxesOn makes them in a log of the host.
+func outboxesOn(t *testing.T, host oplog.Host, to dispatch.Groups, queues int) (f *Forwarder, ids []queue.ID) {
+	t.Helper()
 	ctx := context.Background()
 	editor, err := topology.Open(ctx, meta.NewMemory(nil, 0), topology.Options{
 		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 },
@@ -96,7 +102,7 @@ func outboxesOf(t *testing.T, to dispatch.Groups, queues int) (f *Forwarder, ids
 	_, err = editor.DeclareQueue(ctx, topology.QueueDeclaration{VHost: "/", Name: "target"}, topology.Unlimited("anybody"), nil)
 	must(t, err)
 	inboxes := group.NewInboxes(1)
-	source, err := group.Open(1, oplog.DirectHost{Clock: func() int64 { return 1000 }}, []uint64{1}, inboxes, group.Hooks{
+	source, err := group.Open(1, host, []uint64{1}, inboxes, group.Hooks{
 		Catalog: editor.Catalog, DeadLetters: func(*group.Group, queue.ID) {}, QueueGone: func(_ queue.ID, done func()) { done() },
 		Fatal: func(err error) { t.Error(err) },
 	}, zerolog.Nop())

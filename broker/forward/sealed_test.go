@@ -131,3 +131,15 @@ func TestLettersWithANewKeyHoldUpNoOthers(t *testing.T) {
 		}
 	})
 }
+
+// TestAMoveIntoAClosedVHostWaits: the message is in its outbox and nowhere else.
+func TestAMoveIntoAClosedVHostWaits(t *testing.T) {
+	editor, _, l := sealedLetter(t)
+	editor.Place = func(*topology.Catalog, *topology.Queue) uint64 { return 1 }
+	q, err := editor.DeclareQueue(t.Context(), topology.QueueDeclaration{VHost: "v", Name: "q"}, topology.Unlimited("anybody"), nil)
+	must(t, err)
+	l.To = &queue.Target{Queues: []queue.ID{queue.ID(q.ID)}}
+	if sent := forwarderOf(editor, nil, &bytes.Buffer{}).move(editor.Catalog(), &queue.Origin{VHost: "/"}, &message.Message{}, l); !sent.refused || !sent.keep {
+		t.Errorf("%+v", sent)
+	}
+}

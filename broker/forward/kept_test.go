@@ -1,0 +1,77 @@
+package forward
+
+import (
+	"math"
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+// faultyLog is one log in memory whose reads can fail, and its host.
+type faultyLog struct {
+	oplog.Log
+	unreadable, damage error
+}
+
+func (l *faultyLog) Open(id uint64, members []uint64, m oplog.Machine) (_ oplog.Log, err error) {
+	l.Log, err = oplog.DirectHost{Clock: func() int64 { return 1000 }}.Open(id, members, m)
+	return l, err
+}
+
+func (l *faultyLog) Damage() error { return l.damage }
+
+func (l *faultyLog) Read(s oplog.Span) ([]byte, error) {
+	if l.unreadable != nil {
+		return nil, l.unreadable
+	}
+	return l.Log.Read(s)
+}
+
+// TestAnUnreadableLetterIsGivenUp only if it is damaged and no other member has it.
+func TestAnUnreadableLetterIsGivenUp(t *testing.T) {
+	for log, givenUp := range map[*faultyLog]bool{
+		{unreadable: syscall.EMFILE}:                             false,
+		{unreadable: oplog.ErrDamaged, damage: oplog.ErrDamaged}: false,
+		{unreadable: oplog.ErrDamaged, damage: oplog.ErrPartly}:  true,
+	} {
+		f, ids := outboxesOn(t, log, &narrow{}, 1)
+		f.goOn()
+		if done := f.queues[ids[0]].done; len(done) > 0 != givenUp {
+			t.Errorf("read: %v; group: %v; given up: %v", log.unreadable, log.damage, done)
+		}
+	}
+}
+
+// TestLettersThatAGroupDoesNotTakeAreSentAgain, also after a round in which none could be read.
+func TestLettersThatAGroupDoesNotTakeAreSentAgain(t *testing.T) {
+	log, to := &faultyLog{}, &narrow{share: 1 << 20}
+	f, ids := outboxesOn(t, log, to, 1)
+	f.goOn()
+	to.limit = math.MaxInt
+	for _, log.unreadable = range []error{syscall.EMFILE, nil} {
+		f.fetchStuck(ids[0])
+		for f.goOn(); f.load.bytes > 0; f.goOn() {
+			f.load.endPatience()
+		}
+	}
+	if to.refused != letters || len(to.arrived) != letters || !slices.IsSorted(to.arrived) {
+		t.Errorf("%d refused; %v", to.refused, to.arrived)
+	}
+}
+
+// TestARefusedLetterStays, though another group confirms it later, and its neighbours arrive.
+func TestARefusedLetterStays(t *testing.T) {
+	f, id := outboxOf(t, &narrow{})
+	o := f.queues[id]
+	o.flight[1], o.flight[3] = letter{parts: []part{{group: 1}}}, letter{parts: []part{{group: 1}}}
+	o.flight[2] = letter{parts: []part{{group: 1}, {group: 2}}, keep: true}
+	f.answered(&group.Event{Group: 2, Effect: queue.Effect{Kind: queue.Refuse, To: o.key, Number: 2, Count: 1}})
+	f.answered(&group.Event{Group: 1, Effect: queue.Effect{Kind: queue.Confirm, To: o.key, Number: 1, Count: 3}})
+	if !o.stuck[2] || !slices.Equal(o.done, []span{{1, 1}, {3, 3}}) {
+		t.Errorf("settled: %v; to be retried: %v", o.done, o.stuck)
+	}
+}
