@@ -223,6 +223,50 @@ func TestAGroupThatIsAwayTakesNoMessage(t *testing.T) {
 	}
 }
 
+// TestNothingThatAClientWaitsForIsAheadOfTheDisk: neither a batch with a message to confirm, nor the last before a commit.
+func TestNothingThatAClientWaitsForIsAheadOfTheDisk(t *testing.T) {
+	h := newHouse(t)
+	h.Early = true
+	q, err := h.editor.DeclareQueue(ctx, topology.QueueDeclaration{VHost: "/", Name: "q", Durable: true}, auth.System, nil)
+	h.must(err)
+	route := &routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: []queue.ID{queue.ID(q.ID)}}}}
+	for _, numbers := range [][]uint64{{1}, {0, 2, 0}, {0}} {
+		for _, number := range numbers {
+			h.must(h.Publish(1, number, route, &message.Message{Head: message.Head{Priority: message.NoPriority}}))
+		}
+		h.must(h.Flush())
+	}
+	h.Hasten()
+	h.must(h.Flush())
+	var early []bool
+	for _, b := range h.groups.batches[1] {
+		early = append(early, b.Early)
+	}
+	if !slices.Equal(early, []bool{false, false, true, false}) {
+		t.Errorf("early: %v", early)
+	}
+}
+
+// TestRejectedNumbersAreToldAgain if the batch that told them is refused. A queue would confirm and drop such a message as a duplicate.
+func TestRejectedNumbersAreToldAgain(t *testing.T) {
+	h := newHouse(t)
+	route := &routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: []queue.ID{1}}}}
+	for i, sequence := range []uint64{5, 5, 6} {
+		h.groups.refuses[1] = sequence == 5
+		h.must(h.Publish(1, uint64(i+1), route, &message.Message{Head: message.Head{Flags: message.FlagProducer, Sequence: sequence}}))
+		h.must(h.Flush())
+	}
+	told := false
+	h.must(queue.Commands(h.groups.batches[1][0].Data, func(c queue.Command) {
+		if unsent, is := c.(*queue.Unsent); is {
+			told = unsent.Numbers.Has(5)
+		}
+	}))
+	if !told {
+		t.Error("the group gets number 6, and does not learn that 5 never came")
+	}
+}
+
 func BenchmarkPublish(b *testing.B) {
 	h := newHouse(b)
 	h.queue("a")
