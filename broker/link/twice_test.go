@@ -190,3 +190,19 @@ func TestABatchThatOneLeaderIsGivenTwiceIsAnsweredOnce(t *testing.T) {
 		t.Errorf("there are %d messages of 3; the second was confirmed %d times", n, s.confirmed[2])
 	}
 }
+
+// TestAConsumerWhoseStartWasNotHeard gets what was sent to it, from a new leader on its own node or on another.
+func TestAConsumerWhoseStartWasNotHeard(t *testing.T) {
+	for _, node := range []uint64{2, 4} {
+		w := newWorld(t)
+		id := w.declare("q")
+		s := w.session(node, 100)
+		ready := w.unheard(s, id, func() { s.do(&queue.Attach{Queue: id, Consumer: 1, Request: 1, Channel: 1, Window: window}) })
+		s.publish(id, 2, 2)
+		var got []string
+		s.until("four messages", func() bool { got = s.got; return len(got) >= 4 })
+		if ready != 0 || len(got) != 4 {
+			t.Errorf("node %d: %d messages were left to the new leader; the consumer has %q", node, ready, got)
+		}
+	}
+}
