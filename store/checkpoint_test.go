@@ -31,6 +31,9 @@ func TestHalfACheckpointIsNone(t *testing.T) {
 		}
 		_, err := fs.Stat("copy/identity")
 		must(t, err)
+		if mark, err := readSynced(fs, "copy"); mark.end == 0 {
+			t.Errorf("the copy does not say where its log ends: %v", err)
+		}
 		c, err := Open("copy", Options{FS: fs})
 		must(t, err)
 		c.want(t, "x1", "in a table", "x2", "in the log")

@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/warrenmq/warren/store/keys"
 )
 
 // lateFS makes files that take all writes, and fail when they are closed or looked at, as those of NFS may.
@@ -45,4 +48,33 @@ func TestAWrittenFileThatFailsLateEndsTheProcess(t *testing.T) {
 			must(t, s.Close())
 		}
 	}
+}
+
+// TestNothingIsCalledBackAfterAFailedCommit, while the process is ending.
+func TestNothingIsCalledBackAfterAFailedCommit(t *testing.T) {
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileWriteAt && strings.HasSuffix(op.Path, keys.SyncedFile) {
+			return syscall.EIO
+		}
+		return nil
+	}))
+	s, err := Open("data", Options{FS: fs, Fatal: func(error) {}})
+	must(t, err)
+	b := s.DB.NewBatch()
+	must(t, b.Set([]byte("x"), nil, nil))
+	s.Commit(b, func() { t.Error("the commit counts") })
+	s.AfterCommits(func() { t.Error("what waits for the commit goes on") })
+	must(t, s.Close())
+}
+
+// TestAManifestIsOnTheDiskBeforeItsMarker: a power cut may keep the newer of two directory entries.
+func TestAManifestIsOnTheDiskBeforeItsMarker(t *testing.T) {
+	fs, lasts := vfs.NewCrashableMem(), errors.New("no marker was made")
+	s := openAt(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if _, number, marks := strings.Cut(op.Path, ".MANIFEST-"); marks && op.Kind == errorfs.OpCreate {
+			_, lasts = fs.CrashClone(vfs.CrashCloneCfg{}).Stat("data/MANIFEST-" + number)
+		}
+		return nil
+	})))
+	must(t, errors.Join(s.Close(), lasts))
 }
