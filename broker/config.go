@@ -51,7 +51,7 @@ type Config struct {
 	Tracer trace.Tracer
 	// Storage returns the disk statistics for Prometheus. Default: none are exported.
 	Storage func() metrics.Storage
-	// Node is this node's id. Default 1.
+	// Node is this node's id. It must stay the same for stored data. Default 1.
 	Node uint64
 	// NodeName is the node's name. Default rabbit@localhost, because the tests of client libraries expect a name that begins that way.
 	NodeName string
@@ -70,7 +70,7 @@ type Config struct {
 	Log oplog.Host
 	// Meta stores the metadata. Default: memory.
 	Meta meta.Store
-	// Groups is how many groups durable queues are spread over if there is no Cluster. Default 2.
+	// Groups is how many groups durable queues are spread over if there is no Cluster. It must not shrink for stored data. Default 2.
 	Groups int
 	// Upgrade specifies which format the broker writes, and how it moves to a newer one. Default: it writes the newest.
 	Upgrade format.Upgrade
