@@ -3,6 +3,7 @@ package main
 import (
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -100,4 +101,21 @@ func TestSystemdIsTold(t *testing.T) {
 	told("READY=1")
 	p.stop()
 	told("STOPPING=1")
+}
+
+// TestTheImageHasWhatScriptsCall, in the places where they look for it.
+func TestTheImageHasWhatScriptsCall(t *testing.T) {
+	root, busybox := t.TempDir(), filepath.Join(t.TempDir(), "busybox")
+	// A shell writes it: a file that this process has had open may be busy in a child of another test.
+	const build = `printf '#!/bin/sh\necho awk bash busybox chown env sh\n' >"$1" && chmod +x "$1" && ../../deploy/rootfs "$0" "$1" "$1"`
+	if out, err := exec.Command("sh", "-c", build, root, busybox).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for file, want := range map[string]string{
+		"bin/chown": "echo awk", "usr/bin/env": "echo awk", "opt/rabbitmq/sbin/rabbitmqctl": "echo awk", "usr/bin/bash": "exec", "bin/gosu": "exec", "bin/su-exec": "exec",
+	} {
+		if text, err := os.ReadFile(filepath.Join(root, file)); !strings.Contains(string(text), want) {
+			t.Errorf("%s: %v, %q", file, err, text)
+		}
+	}
 }
