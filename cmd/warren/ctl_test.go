@@ -40,9 +40,9 @@ func newImage(t *testing.T, env ...string) *image {
 }
 
 // start runs the server as a container does, and waits until it is ready.
-func (i *image) start() *process {
+func (i *image) start(args ...string) *process {
 	i.t.Helper()
-	p := &process{t: i.t, cmd: exec.Command(filepath.Join(i.dir, "docker-entrypoint.sh"), "rabbitmq-server"), exited: make(chan struct{})}
+	p := &process{t: i.t, cmd: exec.Command(filepath.Join(i.dir, "docker-entrypoint.sh"), append([]string{"rabbitmq-server"}, args...)...), exited: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Env = i.dir, i.env
 	p.cmd.Stdout, p.cmd.Stderr = &p.stdout, &p.stderr
 	if err := p.cmd.Start(); err != nil {
@@ -81,6 +81,16 @@ func (i *image) must(line string, more ...string) string {
 		i.t.Fatalf("%s: exit code %d: %s", line, code, out)
 	}
 	return out
+}
+
+// TestTheServerStartsAsScriptsStartIt: with a word that RabbitMQ ignores, and a pid file in a directory that it would make.
+func TestTheServerStartsAsScriptsStartIt(t *testing.T) {
+	for _, word := range []string{"start", "rabbitmq-server"} {
+		i := newImage(t, "WARREN_LISTEN=127.0.0.1:0", "RABBITMQ_PID_FILE=run/rabbitmq/pid")
+		i.start(word)
+		_, err := os.Stat(filepath.Join(i.dir, "run", "rabbitmq", "pid"))
+		must(t, err)
+	}
 }
 
 // TestTheToolsFindTheBroker where the settings or --data-dir say it is, else where the service of systemd has it.

@@ -41,6 +41,9 @@ func call(name string, args []string) int {
 	case "docker-entrypoint.sh":
 		return entrypoint(args)
 	case "rabbitmq-server":
+		if len(args) > 0 && (args[0] == "start" || args[0] == name) { // RabbitMQ ignores them; entry points pass the image's command on
+			args = args[1:]
+		}
 		if i := slices.Index(args, "-detached"); i >= 0 {
 			return reportError(detach(slices.Delete(args, i, i+1)))
 		}

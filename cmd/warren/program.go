@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -133,6 +134,7 @@ func (p *program) open() (err error) {
 	if file == "" {
 		return nil
 	}
+	_ = store.MakeDir(filepath.Dir(file), 0o755) // as RabbitMQ does; the write reports a failure
 	remove, err := writeRunFile("pid_file", file, fmt.Sprintln(os.Getpid()))
 	if err != nil {
 		return err
