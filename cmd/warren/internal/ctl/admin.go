@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -22,8 +23,10 @@ type admin struct {
 	client     *client
 	vhost      string // "": none was given
 	typedVHost string // the same, unless it is from the config file
+	ownVHost   string // the default of commands that need one vhost
+	depth      int    // how many levels of fields a list shows; 0: its usual columns
 	format     string
-	order      string // sort order of lists, as a URL query
+	query      url.Values // of lists
 	quiet      bool
 	values     map[string]string
 	names      []string // arguments that are not key=value
@@ -32,7 +35,7 @@ type admin struct {
 // adminFlags maps every name of the options that take a value to the canonical name.
 var adminFlags = map[string]string{
 	"-H": "host", "--host": "host", "-P": "port", "--port": "port", "-V": "vhost", "--vhost": "vhost", "-u": "username", "--username": "username",
-	"-p": "password", "--password": "password", "-U": "base-uri", "--base-uri": "base-uri", "-f": "format", "--format": "format",
+	"-p": "password", "--password": "password", "--pass": "password", "-U": "base-uri", "--base-uri": "base-uri", "-f": "format", "--format": "format",
 	"-c": "config", "--config": "config", "-N": "node", "--node": "node", "--path-prefix": "path-prefix", "--request-timeout": "timeout",
 	"-t": "timeout", "--timeout": "timeout", "--table-style": "table-style", "-d": "depth", "--depth": "depth", "-S": "sort", "--sort": "sort",
 	"--ssl-ca-cert-file": "ca", "--ssl-cert-file": "cert", "--ssl-key-file": "key",
@@ -58,14 +61,14 @@ const adminHelp = `Usage: rabbitmqadmin [options] subcommand
   export, import    FILE
 
   -H HOST -P PORT -u USER -p PASSWORD -V VHOST  -s TLS  -k any certificate  -U http://host:port  -q quiet  -t SECONDS to wait
-  -c FILE -N SECTION  -f table|tsv|long|raw_json|pretty_json|bash  -S COLUMN to sort by  -R in reverse
+  -c FILE -N SECTION  -f table|tsv|long|raw_json|pretty_json|bash  -S COLUMN to sort by  -R in reverse  -d DEPTH of fields
 
 The grammar of the second version is taken, too: declare queue --name NAME --type quorum, queues list, get messages --queue NAME,
 health_check local_alarms, feature_flags enable_all, users permissions
 `
 
 func runAdmin(i Invocation) int {
-	a := &admin{Invocation: i, values: map[string]string{}, format: "table"}
+	a := &admin{Invocation: i, values: map[string]string{}, query: url.Values{}, format: "table"}
 	flags, rest, err := adminOptions(toV1(withUsername(i.Args)))
 	if err == nil && flags["help"] == "" && flags["version"] == "" && len(rest) > 0 {
 		if err = a.connect(flags); err == nil {
@@ -107,6 +110,8 @@ func adminOptions(args []string) (flags map[string]string, rest []string, err er
 				return nil, nil, usage("option %s wants a value", text)
 			}
 			flags[adminFlags[text]], args = args[0], args[1:]
+		case len(name) > 2 && adminFlags[text[:2]] != "": // such as -uguest
+			flags[adminFlags[text[:2]]] = text[2:]
 		case strings.HasPrefix(text, "-") && text != "-" && !strings.Contains(text, "="):
 			return nil, nil, usage("no such option: %s", text)
 		default:
@@ -140,9 +145,10 @@ func (a *admin) connect(flags map[string]string) error {
 	if err := a.configure(flags); err != nil {
 		return err
 	}
-	a.vhost, a.quiet = flags["vhost"], flags["quiet"] != ""
+	a.vhost, a.ownVHost, a.quiet = flags["vhost"], flags["declare-vhost"], flags["quiet"] != ""
+	a.depth, _ = strconv.Atoi(flags["depth"]) // 0 if it is no number
 	if flags["sort"] != "" {
-		a.order = "?" + url.Values{"sort": {flags["sort"]}, "sort_reverse": {cmp.Or(flags["sort-reverse"], "false")}}.Encode()
+		a.query = url.Values{"sort": {flags["sort"]}, "sort_reverse": {cmp.Or(flags["sort-reverse"], "false")}}
 	}
 	if f := flags["format"]; f != "" {
 		a.format = f
@@ -300,7 +306,7 @@ func (a *admin) takes(must, may string) ([]string, error) {
 }
 
 // host returns the selected vhost.
-func (a *admin) host() string { return cmp.Or(a.vhost, "/") }
+func (a *admin) host() string { return cmp.Or(a.vhost, a.ownVHost, "/") }
 
 func (a *admin) publish() error {
 	v, err := a.takes("routing_key", "exchange payload properties payload_encoding")

@@ -211,3 +211,47 @@ func TestAdminWaitsAsLongAsItIsTold(t *testing.T) {
 		}
 	}
 }
+
+// TestAdminPrintsWhatScriptsParse: a heading in a quiet list would be taken for a queue.
+func TestAdminPrintsWhatScriptsParse(t *testing.T) {
+	f := newFake(t, map[string]string{
+		"GET /api/queues":              `[{"name":"q","vhost":"/","messages":1,"stats":{"ack":2,"details":{"rate":3}}}]`,
+		"GET /api/queues?columns=name": `[{"name":"q"}]`, "GET /api/queues/v": `[]`, "GET /api/policies": `[{"vhost":"/","name":"p"}]`,
+		getPath: `[{"payload":"{\"a\":1}"},{"payload":"\"=1\""}]`,
+	})
+	for args, want := range map[string]string{
+		"-f tsv -q list queues name":      "q\n",
+		"-f tsv -q -V v list queues name": "",
+		"-f tsv -q get queue=q payload":   `{"a":1}` + "\n" + `"""=1"""` + "\n",
+		"-f raw_json list queues name":    `[{"name":"q"}]` + "\n",
+		"-f bash list policies":           "p \n",
+		"-f tsv -d 1 list queues":         "vhost\tname\tmessages\n/\tq\t1\n",
+		"-f kvp -d 3 list queues":         `vhost="/" name="q" messages="1" stats.ack="2" stats.details.rate="3"` + "\n",
+	} {
+		if out, stderr, code := f.run("rabbitmqadmin", strings.Fields(args)...); out != want || code != 0 {
+			t.Errorf("%s: exit code %d, %q %s", args, code, out, stderr)
+		}
+	}
+}
+
+func TestAdminTakesTheShortFormsOfV1(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "conf")
+	if err := os.WriteFile(file, []byte("[default]\ndeclare_vhost = d\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for args, want := range map[string]string{
+		"purge queue name=q":                                           "DELETE /api/queues/d/q/contents",
+		"list queues":                                                  "GET /api/queues",
+		"-uann -pa=b purge queue name=q -Vv":                           "DELETE /api/queues/v/q/contents",
+		"list queues --user=ann -p a":                                  "GET /api/queues",
+		"--user=ann --pass=a list queues":                              "GET /api/queues",
+		"declare binding source=x destination=y destination_type=e":    "POST /api/bindings/d/e/x/e/y",
+		"delete binding source=x destination=q destination_type=queue": "DELETE /api/bindings/d/e/x/q/q/~",
+	} {
+		f := newFake(t, nil)
+		_, stderr, _ := f.run("rabbitmqadmin", append([]string{"-c", file, "-U", f.server.URL}, strings.Fields(args)...)...)
+		if len(f.asked) != 1 || f.asked[0] != want {
+			t.Errorf("%s: %s, asked %q", args, stderr, f.asked)
+		}
+	}
+}

@@ -19,7 +19,7 @@ import (
 var configKeys = map[string]string{
 	"hostname": "host", "port": "port", "username": "username", "password": "password", "vhost": "vhost", "virtual_host": "vhost",
 	"base_uri": "base-uri", "path_prefix": "path-prefix", "ssl": "ssl", "tls": "ssl", "ssl_insecure": "ssl-insecure",
-	"ssl_ca_cert_file": "ca", "ssl_cert_file": "cert", "ssl_key_file": "key",
+	"ssl_ca_cert_file": "ca", "ssl_cert_file": "cert", "ssl_key_file": "key", "declare_vhost": "declare-vhost",
 }
 
 // configure adds the settings in the section --node of the file --config to the options. A file or section that is named explicitly must

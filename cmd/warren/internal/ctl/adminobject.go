@@ -125,7 +125,7 @@ func (a *admin) bind() error {
 // binding returns the API path for the bindings between a source and a destination, or for one of them if v has its key as a third element.
 func (a *admin) binding(v []string) string {
 	to := "q"
-	if a.values["destination_type"] == "exchange" {
+	if strings.HasPrefix(a.values["destination_type"], "e") {
 		to = "e"
 	}
 	return api(append([]string{"bindings", a.host(), "e", v[0], to}, v[1:]...)...)
@@ -157,7 +157,9 @@ func (a *admin) boundAt() (string, error) {
 		return a.binding(append(ends, key)), nil
 	}
 	key, err := a.want("routing_key")
-	if err != nil {
+	if err != nil && a.values["destination_type"] != "" && a.values["arguments"] == "" {
+		return a.binding(append(ends, "~")), nil // v1's default: the binding without a key
+	} else if err != nil {
 		return "", err
 	}
 	arguments, err := decoded(cmp.Or(a.values["arguments"], "{}"))
@@ -238,8 +240,11 @@ func (a *admin) list(noun string) error {
 	if !known {
 		return usage("Don't know how to list %s", noun)
 	}
+	if len(a.names) > 0 && strings.HasSuffix(a.format, "json") && a.values["vhost"] == "" { // the filter below needs its column
+		a.query.Set("columns", strings.Join(a.names, ","))
+	}
 	var rows []object
-	if err := a.client.get(path+a.order, &rows); err != nil {
+	if err := a.client.get(strings.TrimSuffix(path+"?"+a.query.Encode(), "?"), &rows); err != nil {
 		return err
 	}
 	if vhost := a.values["vhost"]; vhost != "" { // also for lists that the API gives whole
@@ -269,6 +274,8 @@ func (a *admin) display(rows []object, columns []string) error {
 	}
 	if len(a.names) > 0 {
 		columns = a.names
+	} else if a.depth > 0 {
+		columns = allColumns(rows, a.depth)
 	}
 	texts := each(tabulate(rows, columns...).rows, func(row []any) []string { return each(row, adminText) })
 	switch a.format {
@@ -279,9 +286,13 @@ func (a *admin) display(rows []object, columns []string) error {
 		pretty.SetIndent("", "  ")
 		return pretty.Encode(rows)
 	case "tsv":
-		return writeTSV(a.Stdout, columns, texts)
+		if !a.quiet {
+			texts = slices.Insert(texts, 0, columns)
+		}
+		return writeTSV(a.Stdout, texts)
 	case "bash":
-		_, err := fmt.Fprintln(a.Stdout, strings.Join(each(texts, func(row []string) string { return row[0] + " " }), ""))
+		name := max(0, slices.Index(columns, "name"))
+		_, err := fmt.Fprintln(a.Stdout, strings.Join(each(texts, func(row []string) string { return row[name] + " " }), ""))
 		return err
 	case "long", "kvp":
 		return a.long(columns, texts)
@@ -290,6 +301,31 @@ func (a *admin) display(rows []object, columns []string) error {
 		return a.done(nil, "No items")
 	}
 	return writeBox(a.Stdout, columns, texts, true)
+}
+
+// allColumns returns the paths of all fields down to a depth; those that identify an object come first.
+func allColumns(rows []object, depth int) (columns []string) {
+	found := map[string]bool{}
+	for _, row := range rows {
+		addPaths(found, "", row, depth)
+	}
+	for name := range strings.FieldsSeq("vhost name type source destination destination_type routing_key") {
+		if found[name] {
+			columns = append(columns, name)
+			delete(found, name)
+		}
+	}
+	return append(columns, sorted(found)...)
+}
+
+func addPaths(found map[string]bool, prefix string, o object, depth int) {
+	for key, value := range o {
+		if inner, is := value.(object); !is || key == "definition" || key == "value" { // these two are shown as JSON
+			found[prefix+key] = true
+		} else if depth > 1 {
+			addPaths(found, prefix+key+".", inner, depth-1)
+		}
+	}
 }
 
 // adminText formats a value as rabbitmqadmin does.

@@ -146,7 +146,7 @@ func toV1(args []string) []string {
 }
 
 // withUsername spells out --user, which v1 takes for --username. After the command it is an option of v2, unless the line is v1's: it has
-// key=value arguments, and no other option of v2.
+// key=value arguments or a password, and no other option of v2.
 func withUsername(args []string) []string {
 	spelled := each(args, func(text string) string {
 		if name, _, _ := strings.Cut(text, "="); name == "--user" {
@@ -155,8 +155,8 @@ func withUsername(args []string) []string {
 		return text
 	})
 	at := min(adminCommand(spelled), len(args))
-	_, rest, _ := adminOptions(spelled[at:])
-	if slices.ContainsFunc(spelled[at:], isV2Option) || !slices.ContainsFunc(rest, func(text string) bool { return strings.Contains(text, "=") }) {
+	flags, rest, _ := adminOptions(spelled[at:])
+	if slices.ContainsFunc(spelled[at:], isV2Option) || flags["password"] == "" && !slices.ContainsFunc(rest, func(text string) bool { return strings.Contains(text, "=") }) {
 		copy(spelled[at:], args[at:])
 	}
 	return spelled

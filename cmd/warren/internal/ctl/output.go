@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -262,10 +261,17 @@ func writeBox(w io.Writer, columns []string, rows [][]string, centred bool) erro
 	return err
 }
 
-// writeTSV writes rows with tabs, for programs.
-func writeTSV(w io.Writer, columns []string, rows [][]string) error {
-	out := csv.NewWriter(w)
-	out.Comma = '\t'
-	inert := each(rows, func(row []string) []string { return each(row, httpapi.Inert) })
-	return out.WriteAll(slices.Insert(inert, 0, columns))
+// writeTSV writes rows with tabs, for programs such as cut. The cells have no control characters.
+func writeTSV(w io.Writer, rows [][]string) error {
+	lines := each(rows, func(row []string) string { return strings.Join(each(row, tsvCell), "\t") + "\n" })
+	_, err := io.WriteString(w, strings.Join(lines, ""))
+	return err
+}
+
+// tsvCell quotes only a cell whose own quotes a spreadsheet would remove, which could uncover a formula.
+func tsvCell(cell string) string {
+	if strings.HasPrefix(strings.TrimSpace(cell), `"`) {
+		return `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
+	}
+	return httpapi.Inert(cell)
 }
