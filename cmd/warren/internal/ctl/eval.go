@@ -7,7 +7,7 @@ import (
 
 var evalCommands = []*command{
 	{name: "eval", group: operationsGroup, args: "<expression>", most: -1, run: eval,
-		help: "Answers the two Erlang expressions that Chef and Puppet send: the node's name, and whether a password is valid"},
+		help: "Answers three Erlang expressions: node(), ssl:clear_pem_cache(), and Puppet's check of a password"},
 }
 
 const erlangBinary = `\s*list_to_binary\("((?:[^"\\]|\\.)*)"\)\s*`
@@ -22,6 +22,10 @@ func eval(c *call) (output, error) {
 	if expression == "node()." {
 		name, err := c.node()
 		return say("%s", name), err
+	}
+	if expression == "ssl:clear_pem_cache()." { // hooks send it after a renewal; the broker notices new certificates by itself
+		_, err := c.node()
+		return say("ok"), err
 	}
 	given := passwordCheck.FindStringSubmatch(expression)
 	if given == nil {

@@ -50,6 +50,7 @@ func TestWhatScriptsCall(t *testing.T) {
 		{diagnostics, "-q tls_versions", "tlsv1.3\ntlsv1.2\n", 0},
 		{diagnostics, "log_tail -N 2", "two\nthree\n", 0},
 		{diagnostics, "-q memory_breakdown --unit mb", "binary: 2 mb (80%)\natom: 0.5 mb (20%)\n", 0},
+		{diagnostics, "-q memory_breakdown --unit megabytes", "binary: 2 megabytes (80%)\natom: 0.5 megabytes (20%)\n", 0},
 		{diagnostics, "memory_breakdown --unit pints", "there are bytes, kb, mb", exitUsage},
 		{diagnostics, "check_if_metadata_store_is_initialized", "nothing to do", 0},
 		{diagnostics, "observer", "there is no Erlang", exitUnavailable},

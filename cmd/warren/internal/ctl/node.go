@@ -155,6 +155,8 @@ type nodeOf struct {
 	PID          json.Number `json:"os_pid"`
 	Uptime       int64       `json:"uptime"` // milliseconds
 	Processors   int         `json:"processors"`
+	FilesUsed    int64       `json:"fd_used"`
+	FilesMax     uint64      `json:"fd_total"`
 	MemUsed      int64       `json:"mem_used"`
 	MemLimit     int64       `json:"mem_limit"`
 	MemAlarm     bool        `json:"mem_alarm"`
@@ -180,7 +182,7 @@ func (c *call) self() (o overviewOf, n nodeOf, err error) {
 }
 
 // sizeUnits are what --unit takes.
-var sizeUnits = map[string]float64{"bytes": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12}
+var sizeUnits = map[string]float64{"bytes": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kilobytes": 1e3, "megabytes": 1e6, "gigabytes": 1e9, "terabytes": 1e12}
 
 // inUnit formats bytes as RabbitMQ's tools do.
 func inUnit(bytes int64, unit string) string {
@@ -234,6 +236,7 @@ func nodeStatus(c *call) (output, error) {
 		section(&b, "Damage", n.Damage...)
 	}
 	section(&b, "Memory", "Total memory used: "+inUnit(n.MemUsed, unit), "Memory high watermark setting: computed to: "+inUnit(n.MemLimit, unit))
+	section(&b, "File Descriptors", fmt.Sprintf("Total: %d, limit: %d", n.FilesUsed, n.FilesMax))
 	section(&b, "Free Disk Space", "Low free disk space watermark: "+inUnit(n.DiskLimit, unit), "Free disk space: "+inUnit(n.DiskFree, unit))
 	section(&b, "Totals", fmt.Sprintf("Connection count: %d", o.Totals.Connections), fmt.Sprintf("Queue count: %d", o.Totals.Queues),
 		fmt.Sprintf("Virtual host count: %d", len(vhosts)))
@@ -244,7 +247,8 @@ func nodeStatus(c *call) (output, error) {
 		"active_plugins": n.Plugins, "data_directory": n.DataDir, "config_files": n.ConfigFiles, "log_files": n.LogFiles, "alarms": n.alarms(), "damage": n.Damage,
 		"memory": object{"total": object{"rss": n.MemUsed, "allocated": n.MemUsed}, "strategy": "rss"}, "vm_memory_high_watermark_limit": n.MemLimit,
 		"disk_free": n.DiskFree, "disk_free_limit": n.DiskLimit, "listeners": listeners, "tags": []string{},
-		"totals": object{"connection_count": o.Totals.Connections, "queue_count": o.Totals.Queues, "virtual_host_count": len(vhosts)},
+		"file_descriptors": object{"total_used": n.FilesUsed, "total_limit": n.FilesMax},
+		"totals":           object{"connection_count": o.Totals.Connections, "queue_count": o.Totals.Queues, "virtual_host_count": len(vhosts)},
 	}}, nil
 }
 
