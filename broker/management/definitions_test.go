@@ -288,3 +288,14 @@ func TestAQueueWithoutANameIsLeftOut(t *testing.T) {
 		t.Errorf("there are %d queues", n)
 	}
 }
+
+func TestANullFlagOfDefinitionsHasItsDefault(t *testing.T) {
+	w := newWorld(t)
+	const one = `[{"name":"n","vhost":"/","type":"direct","durable":null,"auto_delete":null,"internal":null,"exclusive":null}]`
+	w.do(204, "POST", "/definitions", `{"exchanges":`+one+`,"queues":`+strings.Replace(one, "direct", "classic", 1)+`}`)
+	for _, path := range []string{"/exchanges/%2F/n", "/queues/%2F/n"} {
+		if o := w.get(path); at(o, "durable") != true || at(o, "auto_delete") != false {
+			t.Errorf("%s: %v", path, o)
+		}
+	}
+}

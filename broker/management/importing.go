@@ -350,7 +350,7 @@ func (q *request) importQueue(o api.Object, w []string) error {
 		q.Logger.Warn().Str("vhost", w[0]).Msg("a queue of the definitions has no name, and is left out")
 		return nil
 	}
-	defaultDurable(o)
+	defaultFlags(o)
 	delete(o, "node") // in a queue listing: the node it was on
 	q.truncateKey(o["arguments"], "x-dead-letter-routing-key")
 	_, err := q.queues.Declare(q.Request, w[0], w[1], o)
@@ -361,10 +361,12 @@ func (q *request) importQueue(o api.Object, w []string) error {
 	return err
 }
 
-// defaultDurable makes an object durable unless it specifies otherwise.
-func defaultDurable(o api.Object) {
-	if o["durable"] == nil {
-		o["durable"] = true
+// defaultFlags sets the flags that are missing or null: only durable is true by default.
+func defaultFlags(o api.Object) {
+	for _, flag := range []string{"durable", "auto_delete", "internal", "exclusive"} {
+		if o[flag] == nil {
+			o[flag] = flag == "durable"
+		}
 	}
 }
 
@@ -381,7 +383,7 @@ func (q *request) importExchange(o api.Object, w []string) error {
 	if o["type"] == nil {
 		return protocol.PreconditionFailed("invalid exchange type 'undefined'")
 	}
-	defaultDurable(o)
+	defaultFlags(o)
 	_, err := q.declareExchange(w[0], w[1], o)
 	return err
 }
