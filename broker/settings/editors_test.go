@@ -146,3 +146,11 @@ func TestAPatternSkipsDirectories(t *testing.T) {
 		t.Errorf("heartbeat %s", v.Text("heartbeat"))
 	}
 }
+
+func TestAFileThatOnlyRabbitMQWouldReadIsNamed(t *testing.T) {
+	dir := write(t, map[string]string{"..data/a": "", "a.conf": "heartbeat = 2", "limits": "heartbeat = 3"})
+	v := load(t, Sources{Environ: []string{"RABBITMQ_CONFIG_FILES=" + dir}})
+	if v.Number("heartbeat") != 2 || len(v.Warnings) != 1 || !strings.Contains(v.Warnings[0], "limits is not read") {
+		t.Errorf("heartbeat %s, %q", v.Text("heartbeat"), v.Warnings)
+	}
+}

@@ -156,7 +156,20 @@ func (l *loading) files(from Sources) error {
 	if dir == "" || dir == "none" {
 		return nil
 	}
+	if dirWhere == "RABBITMQ_CONFIG_FILES" {
+		l.warnOfSkipped(dir)
+	}
 	return l.readPath(dir, dirWhere)
+}
+
+// warnOfSkipped names the files of a directory that are not read, although RabbitMQ reads them whatever their names.
+func (l *loading) warnOfSkipped(dir string) {
+	files, _ := FilesIn(dir, "*") // readPath reports errors
+	for _, file := range files {
+		if filepath.Ext(file) != ".conf" && !isDir(file) {
+			l.warn("RABBITMQ_CONFIG_FILES: %s is not read: its name does not end in .conf", file)
+		}
+	}
 }
 
 // readPath reads the files that a path names; where is the flag or variable that specified it, "" for a default. As in RabbitMQ, the path
