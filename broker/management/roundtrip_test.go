@@ -54,6 +54,18 @@ func TestDefinitionsNameTheCluster(t *testing.T) {
 	}
 }
 
+func TestOnlyDefinitionsMayHaveAnEmptyDefaultQueueType(t *testing.T) {
+	w := newWorld(t)
+	w.do(400, "PUT", "/vhosts/a", `{"default_queue_type":""}`)
+	w.do(400, "PUT", "/vhosts/a", `{"defaultqueuetype":""}`)
+	w.do(204, "POST", "/definitions", `{"vhosts":[{"name":"a","default_queue_type":""},{"name":"b","metadata":{"default_queue_type":""}}]}`)
+	for _, name := range []string{"a", "b"} {
+		if got := at(w.get("/vhosts/"+name), "default_queue_type"); got != "classic" {
+			t.Errorf("the default of %s is %v", name, got)
+		}
+	}
+}
+
 // TestWhereTheDefaultQueueTypeMayStand: under its old name too, and in definitions the metadata count first.
 func TestWhereTheDefaultQueueTypeMayStand(t *testing.T) {
 	for _, c := range []struct{ method, path, body string }{

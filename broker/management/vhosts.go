@@ -79,6 +79,9 @@ func (q *request) putVHost(body api.Object) (*api.Answer, error) {
 	if body["default_queue_type"] == nil {
 		body["default_queue_type"] = body["defaultqueuetype"] // its old name
 	}
+	if body["default_queue_type"] == "" { // in definitions it means none, as in RabbitMQ
+		return nil, api.BadRequest("default_queue_type must not be an empty string")
+	}
 	return api.Created(q.setVHost(q.Values["vhost"], body))
 }
 
@@ -153,8 +156,6 @@ func readQueueType(value any) (string, error) {
 		return "", nil
 	case !isText:
 		return "", api.BadRequest(erlang.Term(value) + " is not a valid default_queue_type value")
-	case name == "":
-		return "", api.BadRequest("default_queue_type must not be an empty string")
 	}
 	for short, module := range check.QueueTypes {
 		if name == module {
