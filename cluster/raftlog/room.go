@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -31,7 +32,7 @@ const (
 func (m *member) lacksRoom() {
 	m.logger.Warn().Msg("the disk has no room for the group's snapshot: this member stays behind, and is sent it again")
 	if m.host.heldBy(m.group).Load() >= cheapBytes {
-		m.giveUpForRoom()
+		m.worker.call(m.giveUpForRoom)
 	}
 	select {
 	case <-time.After(roomPause):
@@ -79,6 +80,10 @@ func (i *intake) admit(now, size, spare uint64) bool {
 	return true
 }
 
+// giveUpForRoom has the copy replaced. In a group of fewer than three none is, and it would count as damaged until a restart. owner: worker
 func (m *member) giveUpForRoom() {
+	if cmp.Or(len(m.wantVoters), len(m.log.conf.Voters)) < 3 {
+		return
+	}
 	m.damaged(fmt.Errorf("%w: the copy is outdated, and the disk has no room for what it lacks", oplog.ErrDamaged))
 }

@@ -102,6 +102,7 @@ type actor struct {
 	lags    bool // its machine applies nothing
 	held    bool // its worker does nothing
 	hang    *hang
+	space   *smallDisk
 }
 
 // group is the only one.
@@ -149,7 +150,9 @@ func (a *actor) start() error {
 		a.stage.fatal = errors.Join(a.stage.fatal, fmt.Errorf("node %d: %w", a.id, err))
 	}
 	var err error
-	a.store, err = store.Open("data", store.Options{FS: errorfs.Wrap(a.disk, a.hang), CacheBytes: 128 << 10, Fatal: fatal})
+	a.space = &smallDisk{FS: errorfs.Wrap(a.disk, a.hang)}
+	a.space.free.Store(1 << 40)
+	a.store, err = store.Open("data", store.Options{FS: a.space, CacheBytes: 128 << 10, Fatal: fatal})
 	if err != nil {
 		return err
 	}
