@@ -1,0 +1,126 @@
+package raftlog
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/warrenmq/warren/store"
+)
+
+// staged is three members, of which the first leads. It ends with the test.
+func staged(t *testing.T, o Options) *play {
+	t.Helper()
+	seeded(t, 1)
+	p := ledByTheFirstWith(t, o)
+	p.random = rand.New(rand.NewPCG(1, 1))
+	t.Cleanup(func() { must(t, p.stage.end()) })
+	return p
+}
+
+// restart crashes a node, which loses what it has not synced, and starts it.
+func (p *play) restart(a *actor) {
+	p.t.Helper()
+	must(p.t, a.crash(p.random, 0))
+	must(p.t, a.start())
+}
+
+// askVote asks a member for its vote in term 9, for a candidate whose log ends in logTerm.
+func (p *play) askVote(a *actor, from, logTerm uint64) {
+	p.t.Helper()
+	a.host.Receive(from, encoded(&raftpb.Message{Type: raftpb.MsgVote.Enum(), From: &from, To: &a.id, Term: new(uint64(9)), LogTerm: &logTerm}))
+	must(p.t, p.stage.settle())
+}
+
+// TestATermAndAVoteOutliveACrash, each by itself: the member refuses one candidate, and votes for another of the same term.
+func TestATermAndAVoteOutliveACrash(t *testing.T) {
+	p := staged(t, Options{})
+	a := p.stage.actors[3]
+	p.write(1, 1)
+	must(t, p.run(3))
+	p.askVote(a, 1, 1)
+	p.askVote(a, 2, 8)
+	if p.restart(a); a.member.log.hard.Vote != 2 {
+		t.Errorf("the vote is lost: %+v", a.member.log.hard)
+	}
+	a = p.stage.actors[2]
+	for _, term := range []uint64{8, 9} { // the first clears its vote
+		a.host.Receive(1, encoded(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: &a.id, Term: &term}))
+		must(t, p.stage.settle())
+	}
+	if p.restart(a); a.member.log.hard.Term != 9 {
+		t.Errorf("the term is lost: %+v", a.member.log.hard)
+	}
+}
+
+// TestARepeatedRequestWaitsForTheSyncOfTheFirst, although it writes nothing itself.
+func TestARepeatedRequestWaitsForTheSyncOfTheFirst(t *testing.T) {
+	p := staged(t, Options{})
+	a, back := p.stage.actors[3], p.stage.link(3, 1)
+	a.hang.set(true)
+	p.askVote(a, 1, 8)
+	if p.askVote(a, 1, 8); len(back.messages) > 0 {
+		t.Error("a vote is sent that is not on the disk")
+	}
+	if must(t, a.unhang()); len(back.messages) == 0 {
+		t.Error("no vote is sent")
+	}
+}
+
+// TestReplacedEntriesStayAwayAfterACrash, also those beyond the end of the new leader's log.
+func TestReplacedEntriesStayAwayAfterACrash(t *testing.T) {
+	p := staged(t, Options{})
+	p.cut([]uint64{1}, true)
+	p.write(1, 1)
+	p.write(1, 1)
+	must(t, p.run(3*electionTicks))
+	p.cut([]uint64{1}, false)
+	must(t, p.run(electionTicks))
+	if p.restart(p.stage.actors[1]); p.stage.actors[1].member.log.last != p.stage.actors[2].member.log.last {
+		t.Error(p.status())
+	}
+}
+
+// TestOnlyACurrentLeaderReleases: one of an older term, or one that has not applied its log yet, may not know that the node is a member.
+func TestOnlyACurrentLeaderReleases(t *testing.T) {
+	p := staged(t, Options{})
+	check := func(leader uint64, term int, want string) {
+		t.Helper()
+		if said, err := p.release(leader, 4, term); said != want+"\n" || err != nil {
+			t.Errorf("%d says for term %d: %s%v", leader, term, said, err)
+		}
+	}
+	check(1, 2, "true")
+	check(1, 3, "false")
+	must(t, p.transfer(2))
+	for range 2 {
+		must(t, p.stage.carry(2, 1, 100))
+		must(t, p.stage.carry(1, 2, 100))
+	}
+	if !p.stage.actors[2].member.leading {
+		t.Fatal(p.status())
+	}
+	check(2, 2, "false")
+	must(t, p.run(1))
+	check(2, 2, "true")
+}
+
+// TestAKeptCopyForgetsMembersThatOnlyItsLogNames: they were added after its snapshot.
+func TestAKeptCopyForgetsMembersThatOnlyItsLogNames(t *testing.T) {
+	p := staged(t, Options{})
+	must(t, p.stage.add(4, nil).start())
+	must(t, p.stage.actors[1].host.Reach(theGroup, []uint64{1, 2, 3, 4}))
+	must(t, p.run(electionTicks))
+	must(t, p.stage.end())
+	a := p.stage.actors[2]
+	s, err := store.Open("data", store.Options{FS: a.disk})
+	must(t, err)
+	must(t, Alone(s, theGroup, 2))
+	must(t, s.Close())
+	must(t, a.start())
+	if must(t, p.run(2*electionTicks)); !a.machine.leading || !slices.Equal(a.member.log.conf.Voters, []uint64{2}) {
+		t.Error(p.status())
+	}
+}

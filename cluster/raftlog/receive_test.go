@@ -1,0 +1,122 @@
+package raftlog
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// behindASnapshot returns a play in which a snapshot is on its way to the third member, and the bytes of that stream.
+func behindASnapshot(t *testing.T) (*play, *actor, []byte) {
+	t.Helper()
+	p := staged(t, Options{SnapshotBytes: 1000})
+	p.write(1, 1)
+	must(t, p.run(3))
+	p.cut([]uint64{3}, true)
+	must(t, p.run(3*electionTicks))
+	for range 8 {
+		p.write(1, 2000)
+		must(t, p.run(1))
+	}
+	p.cut([]uint64{3}, false)
+	for range 4 {
+		must(t, p.stage.actors[1].tick())
+		must(t, errors.Join(p.stage.carry(1, 3, 100), p.stage.carry(3, 1, 100)))
+	}
+	if !p.stage.isStreaming(1, 3) {
+		t.Fatal(p.status())
+	}
+	return p, p.stage.actors[3], slices.Clone(p.stage.long[[2]uint64{1, 3}].data)
+}
+
+// await lets the nodes work until f has returned. It is for a bubble of synctest.
+func (p *play) await(f func() error) error {
+	said := make(chan error, 1)
+	go func() { said <- f() }()
+	for {
+		must(p.t, p.stage.settle())
+		select {
+		case err := <-said:
+			must(p.t, p.stage.settle())
+			return err
+		case <-time.After(tickEvery):
+		}
+	}
+}
+
+// receive hands a member a stream from the first.
+func (p *play) receive(a *actor, data []byte) error {
+	return p.await(func() error { return a.host.ReceiveStream(1, bytes.NewReader(data)) })
+}
+
+// TestOnlyASnapshotThatIsNeededIsTaken: none of another era, and none twice.
+func TestOnlyASnapshotThatIsNeededIsTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, a, data := behindASnapshot(t)
+		other := slices.Clone(data)
+		other[eraShift/8]++
+		if p.receive(a, other) == nil {
+			t.Fatal("a snapshot of another era is taken")
+		}
+		must(t, p.receive(a, data))
+		if err := p.receive(a, data); !errors.Is(err, errNotNeeded) || a.member.entries.Generation() != 1 {
+			t.Errorf("%v\n%s", err, p.status())
+		}
+	})
+}
+
+// TestATermEndsDuringASnapshot: the member takes no second stream meanwhile, keeps nothing of the first, and may write its own snapshots again.
+func TestATermEndsDuringASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, a, data := behindASnapshot(t)
+		before, err := p.generations(a)
+		must(t, err)
+		r, w := io.Pipe()
+		said := make(chan error, 1)
+		go func() { said <- a.host.ReceiveStream(1, r) }()
+		must(t, p.await(func() error { _, err := w.Write(data); return err }))
+		if err := p.receive(a, data); !errors.Is(err, errBusy) {
+			t.Errorf("a second stream: %v", err)
+		}
+		p.askVote(a, 1, 8)
+		must(t, w.Close())
+		if err := p.await(func() error { return <-said }); !errors.Is(err, errNotNeeded) || a.member.applier.installing {
+			t.Errorf("%v; installing: %v", err, a.member.applier.installing)
+		}
+		if after, err := p.generations(a); after != before || err != nil {
+			t.Errorf("%s%v", after, err)
+		}
+	})
+}
+
+// TestASnapshotThatDoesNotFit is taken once it does. The copy is given up if that frees space.
+func TestASnapshotThatDoesNotFit(t *testing.T) {
+	for size, givenUp := range map[int64]bool{1: false, cheapBytes: true} {
+		synctest.Test(t, func(t *testing.T) {
+			p, a, data := behindASnapshot(t)
+			a.host.heldBy(theGroup).Store(size)
+			a.space.free.Store(0)
+			if err := p.receive(a, data); !errors.Is(err, errNoRoom) || a.member.unfit() != givenUp {
+				t.Errorf("with %d bytes: %v; damage: %v", size, err, a.member.Damage())
+			}
+			a.space.free.Store(1 << 40)
+			must(t, p.receive(a, data))
+		})
+	}
+}
+
+// TestAnOwnSnapshotDoesNotUndoAReceivedOne: the machine still has the old state while the new one is being synced.
+func TestAnOwnSnapshotDoesNotUndoAReceivedOne(t *testing.T) {
+	p, a, _ := behindASnapshot(t)
+	a.hang.set(true)
+	must(t, p.stage.carryStream(1, 3, 1<<30))
+	a.member.applier.snapshot(nil)
+	must(t, a.unhang())
+	if p.restart(a); a.member.entries.Generation() != 1 {
+		t.Error(p.status())
+	}
+}
