@@ -47,7 +47,7 @@ type compaction struct {
 	since    int64             // bytes applied since
 	state    int64             // size of its state
 	deadLeft int64             // dead bytes that the last compaction left
-	deadSeen int64             // dead bytes when the current packing began, less what it has freed
+	deadSeen int64             // dead bytes when the current compaction took its snapshot, less what it has freed
 	writing  bool              // a snapshot is being written
 	packing  bool              // the entries it covers are being packed
 	sparse   []entries.Segment // to be packed, in order
@@ -69,8 +69,10 @@ func (a *applier) snapshotDue() bool {
 		return false
 	}
 	least := a.member.host.SnapshotBytes
-	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.segments.Dead() >= a.deadLeft+a.slack() || a.cheapDue()
+	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.muchHasDied() || a.cheapDue()
 }
+
+func (a *applier) muchHasDied() bool { return a.segments.Dead() >= a.deadLeft+a.slack() }
 
 func (a *applier) cheapDue() bool {
 	size := a.state + segmentSize*int64(a.segments.Len())
@@ -130,7 +132,7 @@ func (a *applier) freeSpace() {
 	a.short = true
 	if current {
 		head, held := a.head, a.updateRetention()
-		a.writing = true
+		a.writing, a.deadSeen = true, a.segments.Dead()
 		a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
 		return
 	}
@@ -159,7 +161,7 @@ func (a *applier) snapshot(done func()) {
 		a.member.host.Fatal(fmt.Errorf("group %d: snapshot at %d: %w", a.member.group, a.index, err))
 		return
 	}
-	a.head, a.since, a.state, a.writing = head, 0, size, true
+	a.head, a.since, a.state, a.writing, a.deadSeen = head, 0, size, true, a.segments.Dead()
 	held := a.updateRetention()
 	a.member.host.Store.Commit(b, func() {
 		a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
@@ -226,6 +228,7 @@ func (c *counter) Write(p []byte) (int, error) {
 
 // compact removes the entries up to index that have no live bytes, and begins to pack the sparse ones.
 func (a *applier) compact(index uint64) {
+	before := a.segments.Bytes
 	if dead := a.segments.Free(index); len(dead) > 0 {
 		b := a.entries.NewBatch()
 		for _, s := range dead {
@@ -234,7 +237,7 @@ func (a *applier) compact(index uint64) {
 		a.member.host.Store.CommitLazily(b)
 	}
 	a.sparse = a.segments.Sparse(index, a.slack()/2)
-	a.packing, a.deadSeen = true, a.segments.Dead()
+	a.packing, a.deadSeen = true, a.deadSeen-(before-a.segments.Bytes)
 	a.pack(index, a.entries)
 }
 
@@ -245,13 +248,13 @@ func (a *applier) pack(index uint64, in *entries.Store) {
 	}
 	if len(a.sparse) == 0 || a.ending || a.installing || !a.member.host.Store.MakeRoom() {
 		a.segments.Join(index)
-		a.deadLeft = a.segments.Dead()
-		if a.short { // what has died meanwhile can still be freed, and no further writes may come to trigger that
-			a.deadLeft = min(a.deadLeft, max(a.deadSeen, 0))
-		}
+		a.deadLeft = min(a.segments.Dead(), max(a.deadSeen, 0))
 		a.bare = a.short && len(a.sparse) == 0
 		a.sparse, a.packing, a.short = nil, false, false
 		a.reclaim()
+		if !a.ending && a.muchHasDied() { // meanwhile, and no further entry may come to have it freed
+			a.snapshot(nil)
+		}
 		return
 	}
 	n, bytes, most := 0, int64(0), min(max(a.state, packLeast), packMost)

@@ -225,7 +225,7 @@ func (s *scribe) Snapshot(w io.Writer) error { return json.NewEncoder(w).Encode(
 func (s *scribe) Restore(r io.Reader) error {
 	s.state = scribed{}
 	err := json.NewDecoder(r).Decode(&s.state)
-	if s.planted.forgetsOrigins {
+	if s.planted.forgetsOrigins && s.node%2 == 1 { // if all forgot at the same entry, it would look like a loss
 		clear(s.state.Last)
 	}
 	if s.planted.garblesState {

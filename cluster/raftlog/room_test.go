@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -162,4 +163,26 @@ func TestWhatASnapshotLeftIsFreedAtTheStart(t *testing.T) {
 	if !due {
 		t.Error("dead entries stay, and nothing is about to free them")
 	}
+}
+
+// TestWhatDiesDuringASnapshotIsFreed, although the disk has room and nothing more is written.
+func TestWhatDiesDuringASnapshotIsFreed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, vfs.NewMem(), Options{GarbageBytes: 10_000})
+		defer n.stop()
+		m := n.notes(1)
+		propose(t, m.log, 1, 1, strings.Repeat("x", 100_000))
+		m.wait(1)
+		queued := make(chan struct{})
+		must(t, m.log.Do(func() { <-queued; m.log.(*member).applier.snapshot(nil) }))
+		propose(t, m.log, 1, 2, "a-purge-of-all")
+		synctest.Wait()
+		go m.forget(t, 2)
+		synctest.Wait()
+		close(queued)
+		synctest.Wait()
+		if _, held, live := n.account(1); held > 10_000 {
+			t.Errorf("%d bytes are held, and %d of them live", held, live)
+		}
+	})
 }

@@ -231,9 +231,9 @@ func (a *actor) pass() bool {
 	if a.lags {
 		return any
 	}
-	wrote := a.member.applier.writing
+	wrote, head := a.member.applier.writing, a.member.applier.head
 	any = a.member.applier.pass(&a.tasks) || any
-	if !wrote && a.member.applier.writing {
+	if (!wrote || head != a.member.applier.head) && a.member.applier.writing {
 		a.stage.wait(func() bool { // for the snapshot
 			w.mu.Lock()
 			defer w.mu.Unlock()
