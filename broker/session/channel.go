@@ -183,6 +183,9 @@ func (r *reader) unpark(c *channel) {
 		}
 		c.frames = c.frames[n:]
 		r.bufferedBytes -= n
+		if next := r.channels[c.number]; next != c && next != nil && next.parked {
+			next.frames, c.frames = c.frames, nil // not copied: there may be thousands of channels in them
+		}
 		if r.door.Laden() {
 			_ = r.submitBurst() // the end of the burst sees the same error
 		}

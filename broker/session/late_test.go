@@ -1,6 +1,8 @@
 package session
 
 import (
+	"bytes"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -130,4 +132,33 @@ func TestAChannelIsOpenedAgainRightBehindItsClose(t *testing.T) {
 		want[*protocol.ChannelOpenOk](p)
 		want[*protocol.BasicGetEmpty](p)
 	})
+}
+
+// TestAChannelForEachMessageCostsTheSameHoweverManyWait: if each copied the frames behind it, the last would be dropped for taking too long.
+func TestAChannelForEachMessageCostsTheSameHoweverManyWait(t *testing.T) {
+	one := append(protocol.AppendMethodFrame(nil, 2, &protocol.ChannelOpen{}), publishesTo("q", 2, 1, 10)...)
+	one = protocol.AppendMethodFrame(one, 2, &protocol.ChannelClose{})
+	cost := func(channels int) uint64 {
+		var before, after runtime.MemStats
+		synctest.Test(t, func(t *testing.T) {
+			p := newSilentNode(t).pipe(0)
+			p.send(1, &protocol.QueueDeclare{Queue: "q"})
+			want[*protocol.QueueDeclareOk](p)
+			runtime.ReadMemStats(&before)
+			p.writeLater(bytes.Repeat(one, channels))
+			for range channels {
+				want[*protocol.ChannelOpenOk](p)
+				want[*protocol.ChannelCloseOk](p)
+			}
+			runtime.ReadMemStats(&after)
+			p.send(1, &protocol.QueuePurge{Queue: "q"})
+			if got := want[*protocol.QueuePurgeOk](p).MessageCount; int(got) != channels {
+				t.Errorf("%d messages of %d", got, channels)
+			}
+		})
+		return (after.TotalAlloc - before.TotalAlloc) / uint64(channels)
+	}
+	if few, many := cost(100), cost(2000); many > 3*few {
+		t.Errorf("a channel allocates %d bytes among few, and %d among many", few, many)
+	}
 }
