@@ -183,7 +183,7 @@ func (r *reader) unpark(c *channel) {
 		}
 		c.frames = c.frames[n:]
 		r.bufferedBytes -= n
-		if next := r.channels[c.number]; next != c && next != nil && next.parked {
+		if next := r.channels[c.number]; next != c && next != nil && next.parked && len(next.frames) == 0 {
 			next.frames, c.frames = c.frames, nil // not copied: there may be thousands of channels in them
 		}
 		if r.door.Laden() {
