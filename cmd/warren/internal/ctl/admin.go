@@ -22,7 +22,7 @@ type admin struct {
 	Invocation
 	client     *client
 	vhost      string // "": none was given
-	typedVHost string // the same, unless it is from the config file
+	typedVHost string // the same, unless it is from the environment or the config file
 	ownVHost   string // the default of commands that need one vhost
 	depth      int    // how many levels of fields a list shows; 0: its usual columns
 	format     string
@@ -39,7 +39,7 @@ var adminFlags = map[string]string{
 	"-c": "config", "--config": "config", "-N": "node", "--node": "node", "--path-prefix": "path-prefix", "--request-timeout": "timeout",
 	"-t": "timeout", "--timeout": "timeout", "--table-style": "table-style", "-d": "depth", "--depth": "depth", "-S": "sort", "--sort": "sort",
 	"--ssl-ca-cert-file": "ca", "--ssl-cert-file": "cert", "--ssl-key-file": "key",
-	"--tls-ca-cert-file": "ca", "--tls-cert-file": "cert", "--tls-key-file": "key",
+	"--tls-ca-cert-file": "ca", "--tls-cert-file": "cert", "--tls-key-file": "key", "--hostname": "host",
 }
 
 // adminSwitches does the same for the options without a value.
@@ -139,9 +139,10 @@ func usage(format string, args ...any) error { return adminUsage(fmt.Sprintf(for
 // adminTimeout is the request timeout if --timeout is not given.
 const adminTimeout = 2 * time.Minute
 
-// connect applies the options, including those in the config file, and creates the client.
+// connect applies the options, including those in the environment and the config file, and creates the client.
 func (a *admin) connect(flags map[string]string) error {
 	a.typedVHost = flags["vhost"]
+	fillOptions(flags, adminVariables, func(name string) string { return a.Getenv("RABBITMQADMIN_" + name) })
 	if err := a.configure(flags); err != nil {
 		return err
 	}
@@ -177,21 +178,14 @@ func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 			return nil
 		}
 	}
-	u := url.URL{Scheme: "http", Host: cmp.Or(flags["host"], "localhost") + ":" + cmp.Or(flags["port"], "15672"), Path: flags["path-prefix"]}
-	if flags["ssl"] != "" {
-		u.Scheme = "https"
-	}
 	base := flags["base-uri"]
 	onlyCredentials := flags["host"]+flags["port"]+flags["ssl"]+flags["config"]+flags["node"] == ""
 	if base == "" && (!named || onlyCredentials) {
 		base = a.Getenv(variableURL)
 	}
-	if base != "" {
-		parsed, err := url.Parse(base)
-		if err != nil {
-			return errAddress
-		}
-		u = *parsed
+	u, err := adminURL(base, flags)
+	if err != nil {
+		return err
 	}
 	if flags["username"] != "" || flags["password"] != "" || u.User == nil {
 		u.User = url.UserPassword(cmp.Or(flags["username"], u.User.Username(), "guest"), cmp.Or(flags["password"], "guest"))
@@ -202,6 +196,26 @@ func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 	}
 	a.client = cl
 	return cl.secure(flags)
+}
+
+// adminURL completes a base URI, which may be empty, from the options.
+func adminURL(base string, flags map[string]string) (*url.URL, error) {
+	u, err := url.Parse(base)
+	switch {
+	case err != nil || base != "" && u.Host == "":
+		return nil, errAddress
+	case base == "":
+		u.Scheme, u.Host = "http", cmp.Or(flags["host"], "localhost")+":"+cmp.Or(flags["port"], "15672")
+	case u.Port() == "" && flags["port"] != "":
+		u.Host += ":" + flags["port"]
+	}
+	if flags["ssl"] != "" {
+		u.Scheme = "https"
+	}
+	if u.Path == "" || u.Path == "/" {
+		u.Path = strings.TrimSuffix("/"+strings.Trim(flags["path-prefix"], "/"), "/api") // v2's prefix includes it
+	}
+	return u, nil
 }
 
 // run executes the verb and the noun.

@@ -255,3 +255,42 @@ func TestAdminTakesTheShortFormsOfV1(t *testing.T) {
 		}
 	}
 }
+
+func TestAdminFindsItsTargetInVariablesAndFiles(t *testing.T) {
+	home := t.TempDir()
+	for name, text := range map[string]string{
+		".rabbitmqadmin.conf": "[default]\nhostname = file\n[v2]\n\"hostname\" = 'two'\nscheme = 'https'\npath_prefix = '/mq/api'\n",
+		"v1":                  "[default]\nHostname = one\n[DEFAULT]\nhostname = any\nport = 1\nvhost = v\n",
+	} {
+		if err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Chdir(home)
+	for _, c := range []struct{ variables, args, want string }{
+		{"TARGET_HOST=h TARGET_PORT=1 TARGET_VHOST=v USERNAME=u PASSWORD=p", "", "u:p http://h:1 v"},
+		{"TARGET_HOST=h TARGET_VHOST=v USE_TLS=false", "--hostname typed -V w", "guest:guest http://typed:15672 w"},
+		{"BASE_URI=http://h:1 USE_TLS=true API_PATH_PREFIX=mq/api", "", "guest:guest https://h:1/mq /"},
+		{"BASE_URI=http://h:1", "-H typed", "guest:guest http://typed:15672 /"},
+		{"NODE_ALIAS=v2", "", "guest:guest https://two:15672/mq /"},
+		{"CONFIG_FILE_PATH=v1", "", "guest:guest http://one:1 v"},
+		{"", "-U http://h -P 1 --path-prefix /staging", "guest:guest http://h:1/staging /"},
+		{"", "-U http://h:2/own -P 1 --path-prefix /api", "guest:guest http://h:2/own /"},
+	} {
+		variables := map[string]string{"HOME": home}
+		for pair := range strings.FieldsSeq(c.variables) {
+			name, value, _ := strings.Cut(pair, "=")
+			variables["RABBITMQADMIN_"+name] = value
+		}
+		a := &admin{Invocation: Invocation{Getenv: func(name string) string { return variables[name] }}, format: "table"}
+		flags, _, err := adminOptions(strings.Fields(c.args))
+		if err == nil {
+			err = a.connect(flags)
+		}
+		if err != nil {
+			t.Errorf("%v: %v", c, err)
+		} else if got := a.client.user.String() + " " + a.client.base + " " + a.host(); got != c.want {
+			t.Errorf("%v: %s", c, got)
+		}
+	}
+}

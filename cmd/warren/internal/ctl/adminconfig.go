@@ -19,7 +19,28 @@ import (
 var configKeys = map[string]string{
 	"hostname": "host", "port": "port", "username": "username", "password": "password", "vhost": "vhost", "virtual_host": "vhost",
 	"base_uri": "base-uri", "path_prefix": "path-prefix", "ssl": "ssl", "tls": "ssl", "ssl_insecure": "ssl-insecure",
-	"ssl_ca_cert_file": "ca", "ssl_cert_file": "cert", "ssl_key_file": "key", "declare_vhost": "declare-vhost",
+	"ssl_ca_cert_file": "ca", "ssl_cert_file": "cert", "ssl_key_file": "key", "declare_vhost": "declare-vhost", "scheme": "ssl",
+	"ca_certificate_bundle_path": "ca", "client_certificate_file_path": "cert", "client_private_key_file_path": "key",
+}
+
+// adminVariables maps v2's environment variables, without their prefix, to options.
+var adminVariables = map[string]string{
+	"CONFIG_FILE_PATH": "config", "NODE_ALIAS": "node", "TARGET_HOST": "host", "TARGET_PORT": "port", "TARGET_VHOST": "vhost", "BASE_URI": "base-uri",
+	"API_PATH_PREFIX": "path-prefix", "USERNAME": "username", "PASSWORD": "password", "USE_TLS": "ssl", "TIMEOUT": "timeout",
+	"QUIET_MODE": "quiet", "NON_INTERACTIVE_MODE": "non-interactive",
+}
+
+// fillOptions sets the options that have no value yet. keys maps what lookup knows to options.
+func fillOptions(flags, keys map[string]string, lookup func(key string) string) {
+	addressed := flags["host"] != "" || flags["port"] != ""
+	for _, key := range sorted(keys) {
+		flag, value := keys[key], lookup(key)
+		off := adminSwitches["--"+flag] != "" && !strings.EqualFold(value, "true") && value != "https"
+		overrides := flag == "base-uri" && addressed
+		if flags[flag] == "" && !off && !overrides {
+			flags[flag] = value
+		}
+	}
 }
 
 // configure adds the settings in the section --node of the file --config to the options. A file or section that is named explicitly must
@@ -38,15 +59,9 @@ func (a *admin) configure(flags map[string]string) error {
 	if !found && named {
 		return usage("Could not read section '%s' in config file '%s'", node, file)
 	}
-	if flags["host"] != "" || flags["port"] != "" { // base_uri would override them
-		delete(section, "base_uri")
-	}
-	for key, value := range section {
-		flag := configKeys[key]
-		off := strings.HasPrefix(flag, "ssl") && !strings.EqualFold(value, "true")
-		if flag != "" && flags[flag] == "" && !off {
-			flags[flag] = value
-		}
+	if found {
+		shared, _ := configSection(string(plaintext.Of(text)), "DEFAULT") // all sections of an INI file inherit from it
+		fillOptions(flags, configKeys, func(key string) string { return cmp.Or(section[key], shared[key]) })
 	}
 	return nil
 }
@@ -62,7 +77,7 @@ func configSection(text, name string) (keys map[string]string, found bool) {
 			within = unquoted(title) == name
 			found = found || within
 		} else if at := strings.IndexAny(line, "=:"); within && at > 0 {
-			keys[strings.TrimSpace(line[:at])] = unquoted(line[at+1:])
+			keys[strings.ToLower(unquoted(line[:at]))] = unquoted(line[at+1:])
 		}
 	}
 	return keys, found
