@@ -222,7 +222,7 @@ func adminURL(base string, flags map[string]string) (*url.URL, error) {
 func (a *admin) run(args []string) error {
 	if line := asCommand(args); line != nil {
 		a.take(args[2:])
-		if err := a.checkMisplaced(args[0] + " " + args[1]); err != nil {
+		if err := a.checkAlias(args[0] + " " + args[1]); err != nil {
 			return err
 		}
 		return a.explain(a.command(line))
@@ -251,6 +251,9 @@ func (a *admin) run(args []string) error {
 		return usage("%s what?", verb)
 	}
 	a.take(args[1:])
+	if err := a.checkWords(); err != nil && verb != "list" && verb != "show" { // their words are columns
+		return err
+	}
 	return a.explain(do(args[0]))
 }
 
@@ -263,6 +266,17 @@ func (a *admin) take(args []string) {
 		}
 	}
 	a.vhost = cmp.Or(a.values["vhost"], a.vhost)
+}
+
+// checkWords rejects arguments that are neither key=value nor one of the columns. They are typically the rest of an unquoted name, whose
+// first word may name another object.
+func (a *admin) checkWords(columns ...string) error {
+	for _, word := range a.names {
+		if column, _, _ := strings.Cut(word, "."); !slices.Contains(columns, column) {
+			return usage("Argument %q not in the name=value format", word)
+		}
+	}
+	return nil
 }
 
 // explain rewords an error as rabbitmqadmin does.
@@ -293,7 +307,7 @@ func (a *admin) want(keys ...string) ([]string, error) {
 	list := make([]string, len(keys))
 	for i, key := range keys {
 		value, given := a.values[key]
-		if !given {
+		if !given || value == "" && (key == "name" || key == "queue") {
 			return nil, usage("mandatory argument %q is required", key)
 		}
 		list[i] = value
@@ -354,8 +368,9 @@ func (a *admin) publish() error {
 }
 
 func (a *admin) get() error {
+	columns := []string{"routing_key", "exchange", "message_count", "payload", "payload_bytes", "payload_encoding", "properties", "redelivered"}
 	v, err := a.takes("queue", "count ackmode encoding payload_file")
-	if err != nil {
+	if err := cmp.Or(err, a.checkWords(columns...)); err != nil {
 		return err
 	}
 	count := cmp.Or(a.values["count"], "1")
@@ -374,7 +389,7 @@ func (a *admin) get() error {
 	if err := take(&rows); err != nil {
 		return err
 	}
-	return a.display(rows, []string{"routing_key", "exchange", "message_count", "payload", "payload_bytes", "payload_encoding", "properties", "redelivered"})
+	return a.display(rows, columns)
 }
 
 // writePayload fetches a message, and writes its body as it was published.

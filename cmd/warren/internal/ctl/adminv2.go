@@ -81,6 +81,16 @@ func (a *admin) checkMisplaced(command string) error {
 	return nil
 }
 
+// checkAlias rejects the arguments that a command of v2Aliases must not ignore.
+func (a *admin) checkAlias(command string) error {
+	alias := v2Aliases[command]
+	if err := a.checkMisplaced(command); err != nil || !destructive.MatchString(alias) {
+		return err
+	}
+	keys := each(argument.FindAllString(alias, -1), func(word string) string { return strings.Trim(word, "<>") })
+	return cmp.Or(a.only(append(keys, "idempotently")...), a.checkWords())
+}
+
 // command runs a command of the other tools.
 func (a *admin) command(line []string) error {
 	c := &call{Invocation: a.Invocation, args: line[1:], cmd: find(ownTool, line[0]), client: a.client}
@@ -190,22 +200,39 @@ func singular(noun string) string {
 // anywhere are the global options that may also follow the command.
 var anywhere = []string{"help", "vhost", "quiet", "non-interactive", "table-style"}
 
-// pairs converts options to key=value pairs. An option without a value is true.
+// attachedVHost matches -Vname.
+var attachedVHost = regexp.MustCompile(`^-V[^=]`)
+
+// v2Switches are the options that need no value; v2Names are those that name an object.
+var (
+	v2Switches = strings.Fields("idempotently stdin stdout")
+	v2Names    = strings.Fields("name n queue q vhost V user username source destination component")
+)
+
+// valueOf takes an option's value from the words that follow it. A missing name, typically an unset shell variable, is empty; any other
+// missing value is true.
+func valueOf(name string, words []string) (value string, rest []string) {
+	switch {
+	case len(words) > 0 && !strings.HasPrefix(words[0], "--") && (isTruth(words[0]) || !slices.Contains(v2Switches, name)):
+		return words[0], words[1:]
+	case slices.Contains(v2Names, name):
+		return "", words
+	}
+	return "true", words
+}
+
+// pairs converts options to key=value pairs.
 func pairs(noun string, options []string) (list []string) {
 	for len(options) > 0 {
 		text := options[0]
 		options = options[1:]
-		if !strings.HasPrefix(text, "-") || slices.Contains(anywhere, adminSwitches[text]) {
+		if !strings.HasPrefix(text, "-") || slices.Contains(anywhere, adminSwitches[text]) || attachedVHost.MatchString(text) {
 			list = append(list, text)
 			continue
 		}
 		name, value, assigned := strings.Cut(strings.TrimLeft(text, "-"), "=")
-		switch {
-		case assigned:
-		case len(options) == 0 || strings.HasPrefix(options[0], "--"):
-			value = "true"
-		default:
-			value, options = options[0], options[1:]
+		if !assigned {
+			value, options = valueOf(name, options)
 		}
 		key := cmp.Or(v1Keys[name], strings.ReplaceAll(name, "-", "_"))
 		switch {

@@ -92,6 +92,9 @@ func (cmd *command) check(c *call) string {
 // requested: purge_queue --match would drop every message.
 var narrowing = strings.Fields("match count limit offset since if-empty if-unused pattern queue-pattern vhost-pattern user exchange routing-key to-vhost encrypted")
 
+// destructive matches the names of commands that remove or replace something.
+var destructive = regexp.MustCompile(`^(purge|delete|clear|close|move|retry|import|forget|shrink|reset|force_reset)`)
+
 // unsupportedOptions returns the narrowing options that were given but are not in the command's usage.
 func (cmd *command) unsupportedOptions(c *call) (list []string) {
 	if cmd.idle || cmd.offline {
