@@ -134,7 +134,9 @@ func TestTheVHostOfTheFileNarrowsDefinitionsOnlyInV1(t *testing.T) {
 func TestNoCommandActsOnMoreThanItsOptionsSay(t *testing.T) {
 	for _, args := range []string{
 		"import_messages - --vhost staging", "move_messages a b --match=", "retry_dead_letters a --match=", "rebalance all --queue-pattern=",
-		"--url= purge_queue q", "--node= purge_queue q",
+		"--url= purge_queue q", "--node= purge_queue q", "close_all_connections --limit= bye", "close_all_connections --local bye",
+		"purge_queue q -N staging", "delete_queue q -P 15673", "purge_queue q --priority 0", "move_messages a b --number 1", "retry_dead_letters a --from 1h",
+		"move_messages a b --match size>1 --match age>1h",
 	} {
 		f := newFake(t, nil)
 		if _, stderr, code := f.run(ownTool, strings.Fields(args)...); code != exitUsage || len(f.asked) > 0 {
@@ -298,6 +300,16 @@ func TestAdminFindsItsTargetInVariablesAndFiles(t *testing.T) {
 			t.Errorf("%v: %v", c, err)
 		} else if got := a.client.user.String() + " " + a.client.base + " " + a.host(); got != c.want {
 			t.Errorf("%v: %s", c, got)
+		}
+	}
+}
+
+func TestNothingIsDestroyedAtAURLThatIsNotOfTheNamedNode(t *testing.T) {
+	const purge = "DELETE /api/queues/%2F/q/contents"
+	for node, want := range map[string]string{"a@prod": purge, "b": purge, "a@staging": ""} {
+		f := newFake(t, map[string]string{"GET /api/overview": `{"node":"a@prod"}`, "GET /api/nodes": `[{"name":"b@prod"}]`, purge: "204 "})
+		if _, stderr, code := f.run("rabbitmqctl", "-n", node, "purge_queue", "q"); strings.Join(f.changes(), "") != want || (code == exitOK) != (want != "") {
+			t.Errorf("%s: exit code %d, %s, asked %q", node, code, stderr, f.asked)
 		}
 	}
 }

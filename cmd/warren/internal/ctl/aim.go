@@ -51,6 +51,18 @@ func (c *call) aim(home *client, timeout time.Duration) *client {
 	return home
 }
 
+// checkCluster keeps a destructive command from a URL whose cluster does not have the node that -n names.
+func (c *call) checkCluster() error {
+	wanted := c.options.node
+	if wanted == "" || c.cmd.offline || !c.client.typed || !destructive.MatchString(c.cmd.name) {
+		return nil
+	}
+	if c.client.member(wanted).Name != "" || c.client.resolve(wanted) != "" {
+		return nil
+	}
+	return answering(c)
+}
+
 // remoteHost returns the host of the target node, or "" if that is on this machine.
 func (c *call) remoteHost() string {
 	host := nodes.Host(c.client.relayTo)

@@ -95,13 +95,19 @@ var narrowing = strings.Fields("match count limit offset since if-empty if-unuse
 // destructive matches the names of commands that remove or replace something.
 var destructive = regexp.MustCompile(`^(purge|delete|clear|close|move|retry|import|forget|shrink|reset|force_reset)`)
 
+// misleading are further options that seem to narrow or to aim a command, such as rabbitmqadmin's -N and -P. Only destructive commands refuse them.
+var misleading = strings.Fields("number pid address local from to within duration priority apply-to object-type tags zone")
+
 // unsupportedOptions returns the narrowing options that were given but are not in the command's usage.
 func (cmd *command) unsupportedOptions(c *call) (list []string) {
 	if cmd.idle || cmd.offline {
 		return nil
 	}
-	own := option.FindAllString(cmd.args, -1)
-	for _, name := range narrowing {
+	own, checked := option.FindAllString(cmd.args, -1), narrowing
+	if destructive.MatchString(cmd.name) {
+		checked = slices.Concat(narrowing, misleading)
+	}
+	for _, name := range checked {
 		if _, given := c.more[name]; given && !slices.Contains(own, "--"+name) {
 			list = append(list, "--"+name)
 		}
@@ -111,6 +117,9 @@ func (cmd *command) unsupportedOptions(c *call) (list []string) {
 
 // perform runs the command, and shows its output.
 func (cmd *command) perform(c *call) error {
+	if err := c.checkCluster(); err != nil {
+		return err
+	}
 	if cmd.needs != nil {
 		if err := cmd.needs(c); err != nil {
 			return err

@@ -18,7 +18,7 @@ type options struct {
 
 // selecting are the options that select what a command acts on. An empty one is probably an unset variable in a script, and must not
 // mean everything, or the default.
-var selecting = []string{"vhost", "to-vhost", "node", "url", "data-dir", "match", "queue-pattern", "vhost-pattern"}
+var selecting = []string{"vhost", "to-vhost", "node", "url", "data-dir", "match", "limit", "queue-pattern", "vhost-pattern"}
 
 // switches are the options without a value, values those with one. Both map every name of an option to its long name.
 var (
@@ -90,10 +90,9 @@ func parse(args []string) (o options, rest []string, err error) {
 			if !assigned {
 				value, args = args[0], args[1:]
 			}
-			if value == "" && slices.Contains(selecting, values[name]) {
-				return o, rest, fmt.Errorf("option %s must not be empty", text)
+			if problem := o.setValue(values[name], value); problem != "" {
+				return o, rest, fmt.Errorf("option %s %s", text, problem)
 			}
-			o.more[values[name]] = value
 		}
 	}
 	if len(invalid) > 0 {
@@ -101,6 +100,18 @@ func parse(args []string) (o options, rest []string, err error) {
 	}
 	err = o.interpret()
 	return o, rest, err
+}
+
+// setValue sets an option, or returns why it cannot.
+func (o *options) setValue(name, value string) (problem string) {
+	switch {
+	case value == "" && slices.Contains(selecting, name):
+		return "must not be empty"
+	case name == "match" && o.more[name] != "": // the last alone would select more than both
+		return `is given twice: join the conditions with "and"`
+	}
+	o.more[name] = value
+	return ""
 }
 
 func isTruth(text string) bool { return text == "true" || text == "false" }
