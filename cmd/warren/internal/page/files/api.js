@@ -95,6 +95,7 @@ export const logOut = () => request('DELETE', 'page/session');
  */
 async function request(method, url, body, signal, headers) {
   const given = body === undefined ? undefined : body instanceof Blob ? body : JSON.stringify(body);
+  const doubt = method === 'GET' || !url.startsWith('api/') ? '' : ' It may have been done all the same: check before you try again.';
   /** @type {Response} */
   let answer;
   let text = '';
@@ -105,9 +106,9 @@ async function request(method, url, body, signal, headers) {
     text = await answer.text();
   } catch (problem) {
     if (signal?.aborted) throw problem;
-    throw new Silence('The broker does not answer.');
+    throw new Silence(`The broker does not answer.${doubt}`);
   }
-  if (answer.status >= 502 && !said(text).reason) throw new Silence(`Something between here and the broker answers ${answer.status}.`);
+  if (answer.status >= 502 && !said(text).reason) throw new Silence(`Something between here and the broker answers ${answer.status}.${doubt}`);
   if (!answer.ok) throw new Refusal(answer.status, text);
   return text && answer.headers.get('Content-Type')?.startsWith('application/json') ? parse(text) : null;
 }

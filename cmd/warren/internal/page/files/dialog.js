@@ -37,6 +37,7 @@ import { draw, h, make } from './tree.js';
  */
 export function ask(question) {
   return new Promise((resolve) => {
+    if (document.querySelector('dialog[open]')) return; // after a double click or a late answer
     const problem = make(h('p', { class: 'problem', role: 'alert' }));
     const form = h('form', { method: 'dialog' },
       h('h2', { id: 'question' }, question.title),

@@ -30,7 +30,6 @@ function target(to, name, key) {
  * @typedef {object} Which messages of a queue
  * @property {string} [match] conditions
  * @property {string[]} [messages] or single ones
- * @property {number | null} many how many there are, if that is known
  */
 
 /** Begins a job. @param {Json} q @param {Which} which @param {unknown} to */
@@ -46,8 +45,9 @@ function begun(at, said) {
 /** How long messages are counted before somebody is asked about them, in milliseconds. */
 const countingTime = 5000;
 
-/** Counts what a job would find now. @param {Json} q @param {string} match @returns {Promise<{found: number, all: boolean}>} */
-async function countReady(q, match) {
+/** Says how many messages a job would find now: more may have come since the search. @param {Json} q @param {Which} which */
+async function countReady(q, { match = '', messages }) {
+  if (messages) return counted(messages.length, 'message');
   const until = Date.now() + countingTime;
   let [found, next] = [0, undefined];
   do {
@@ -55,13 +55,12 @@ async function countReady(q, match) {
     found += answer.matched;
     next = answer.next;
   } while (next && Date.now() < until);
-  return { found, all: !next };
+  return `${next ? 'more than ' : ''}${counted(found, 'message')}`;
 }
 
 /** Deletes messages, after saying how many will be lost. @param {Place} at @param {Json} q @param {Which} which */
 export async function discard(at, q, which) {
-  const { found, all } = which.messages ? { found: which.messages.length, all: true } : await countReady(q, which.match ?? ''); // more may have come since the search
-  const many = `${all ? '' : 'more than '}${counted(found, 'message')}`;
+  const many = await countReady(q, which);
   await ask({
     title: `Delete messages of ${visible(q.name)}?`, vhost: q.vhost, verb: `Delete ${many}`, loses: true, run: () => begin(q, which, 'nowhere'),
     text: [which.match && h('p', null, h('code', null, visible(which.match))), h('p', null, `${many} will be lost. What consumers hold stays.`)],
@@ -70,14 +69,14 @@ export async function discard(at, q, which) {
 }
 
 /** Asks where messages are to go, and begins the job. @param {Place} at @param {Json} q @param {Which} which */
-export const move = (at, q, { match, messages, many }) => ask({
-  title: many === null ? `Move what matches out of ${visible(q.name)}` : `Move ${counted(many, 'message')} out of ${visible(q.name)}`, verb: 'Move',
-  text: [match && h('p', null, h('code', null, visible(match))), h('p', null, 'Each stays here until its new queue has it. What consumers hold is not touched.')],
+export const move = async (at, q, which) => ask({
+  title: `Move ${await countReady(q, which)} out of ${visible(q.name)}`, vhost: q.vhost, verb: 'Move',
+  text: [which.match && h('p', null, h('code', null, visible(which.match))), h('p', null, 'Each stays here until its new queue has it. What consumers hold is not touched.')],
   fields: [
     { name: 'to', label: 'To', kind: 'choice', choices: places }, { name: 'name', label: 'Name', only: ['to', ['queue', 'other']] },
     { name: 'key', label: 'Routing key', hint: 'Empty: each message keeps its own.', only: ['to', ['other']] },
   ],
-  run: ({ to, name, key }) => begin(q, { match, messages, many }, target(to, name, key)),
+  run: ({ to, name, key }) => begin(q, which, target(to, name, key)),
 }).then(() => begun(at, 'The messages are on their way.'));
 
 /** @param {Json} job */

@@ -194,6 +194,6 @@ function header(at) {
     here.pages.length > 1 && h('nav', { class: 'sub', 'aria-label': here.title }, here.pages.filter(([title]) => title).map((page) => item(page, page[1] === (at.path[0] ?? '')))));
 }
 
-addEventListener('hashchange', () => void move().then(listVHosts));
+addEventListener('hashchange', () => { closeDialogs(); void move().then(listVHosts); });
 document.addEventListener('visibilitychange', () => { if (!document.hidden && place && user) void place.refresh(); });
 void begin();

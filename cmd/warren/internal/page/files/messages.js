@@ -89,14 +89,14 @@ function alive(looked, deaths) {
 }
 
 /** Moves those that are chosen, or all. @param {Place} place @param {Json} q @param {Search} search */
-const mover = (place, q, { match, found, next, chosen }) => (chosen.size > 0
-  ? button(`Move ${chosen.size} chosen …`, () => move(place, q, { messages: [...chosen], many: chosen.size }))
-  : button(match ? 'Move all that match …' : 'Move all …', () => move(place, q, { match, many: next ? null : found.length })));
+const mover = (place, q, { match, chosen }) => (chosen.size > 0
+  ? button(`Move ${chosen.size} chosen …`, () => move(place, q, { messages: [...chosen] }))
+  : button(match ? 'Move all that match …' : 'Move all …', () => move(place, q, { match })));
 
 /** Deletes those that are chosen, or all. @param {Place} place @param {Json} q @param {Search} search */
-const discarder = (place, q, { match, found, next, chosen }) => (chosen.size > 0
-  ? button(`Delete ${chosen.size} chosen …`, () => discard(place, q, { messages: [...chosen], many: chosen.size }), 'danger')
-  : button(match ? 'Delete all that match …' : 'Delete all …', () => discard(place, q, { match, many: next ? null : found.length }), 'danger'));
+const discarder = (place, q, { match, chosen }) => (chosen.size > 0
+  ? button(`Delete ${chosen.size} chosen …`, () => discard(place, q, { messages: [...chosen] }), 'danger')
+  : button(match ? 'Delete all that match …' : 'Delete all …', () => discard(place, q, { match }), 'danger'));
 
 /** Saves those that are chosen, or all. @param {Json} q @param {Search} search */
 const saver = (q, { match, chosen }) => (chosen.size > 0
@@ -133,7 +133,7 @@ async function open(place, q, m) {
   const [whole = m] = m.id ? (await get(messagesOf(q), { from: m.id, count: 1 })).messages : [];
   const instead = (/** @type {typeof move} */ ask) => () => {
     closeDialogs();
-    return ask(place, q, { messages: [m.id], many: 1 });
+    return ask(place, q, { messages: [m.id] });
   };
   await show(whole.id === m.id ? whole : m, m.state === 'ready' && q.type !== 'stream' && [button('Move it …', instead(move), 'main'), button('Delete it …', instead(discard), 'danger')]);
 }
@@ -214,8 +214,8 @@ function deathTable(place, q, deaths, match) {
     { head: 'Because', show: (d) => reasons[d.reason] ?? d.reason },
     { head: 'Messages', number: true, show: (d) => count(d.count) },
     { head: 'First', show: (d) => time(d.first) }, { head: 'Last', show: (d) => time(d.last) },
-    { head: '', show: (d) => [button('Look at them', () => look(d)), button('Send them home …', () => move(place, q, { match: conditionOf(d, match), many: d.count })),
-      button('Delete …', () => discard(place, q, { match: conditionOf(d, match), many: d.count }), 'danger')] },
+    { head: '', show: (d) => [button('Look at them', () => look(d)), button('Send them home …', () => move(place, q, { match: conditionOf(d, match) })),
+      button('Delete …', () => discard(place, q, { match: conditionOf(d, match) }), 'danger')] },
   ], list);
 }
 

@@ -84,7 +84,11 @@ async function remove(q) {
     title: `Delete ${visible(q.name)}?`, vhost: q.vhost, verb, loses: true,
     text: h('p', null, loss, consumers > 0 && `${counted(consumers, 'consumer')} will be cancelled. `, 'Its bindings go with it.'),
     fields: [{ name: 'empty', label: 'Only if it is empty', kind: 'check' }, { name: 'unused', label: 'Only if nobody consumes from it', kind: 'check' }],
-    run: ({ empty, unused }) => send('DELETE', `${path('queues', q.vhost, q.name)}?if-empty=${empty}&if-unused=${unused}`),
+    run: async ({ empty, unused }) => {
+      // Quorum queues and streams have no if-empty.
+      if (messages === 0 && (await newest(q)).messages !== 0) throw new RangeError('It is not empty any more, or does not answer. Cancel, and look at it again.');
+      await send('DELETE', `${path('queues', q.vhost, q.name)}?if-empty=${empty}&if-unused=${unused}`);
+    },
   });
   go('queues');
 }

@@ -121,7 +121,7 @@ export function plainTable(what, columns, rows, head = plainHeading) {
 const plainHeading = ({ head, number }) => (head ? h('th', { scope: 'col', class: number ? 'number' : null }, head) : h('td'));
 
 /** @param {Json} row @param {number} i */
-const rowKey = (row, i) => (row.name === undefined ? String(i) : JSON.stringify([row.vhost, row.name, row.component]));
+const rowKey = (row, i) => (row.name === undefined ? String(row.id ?? i) : JSON.stringify([row.vhost, row.name, row.component]));
 
 /** @param {Place} at @param {Column} column */
 function heading(at, column) {
