@@ -95,7 +95,7 @@ func (q *request) declareExchange(vhost, name string, body api.Object) (created 
 }
 
 func (q *request) deleteExchange(x *topology.Exchange) (*api.Answer, error) {
-	ifUnused := q.Asked("if-unused")
+	ifUnused := q.Condition("if-unused")
 	if err := q.Editor.WaitUntilRouted(q.Context(), q.Catalog.PassingExchange(x.VHost, x.Name, ifUnused)); err != nil {
 		return nil, err
 	}

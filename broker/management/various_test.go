@@ -31,3 +31,16 @@ func TestProtocolsAreCheckedByTheirOtherNames(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestConditionsOfADeletionHoldAsScriptsSpellThem(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", `{"durable":true}`)
+	w.do(201, "PUT", "/exchanges/%2F/x", `{"type":"fanout"}`)
+	w.do(201, "POST", "/bindings/%2F/e/x/q/q", `{}`)
+	w.do(200, "POST", "/exchanges/%2F/x/publish", `{"routing_key":"","payload":"a","payload_encoding":"string","properties":{}}`)
+	for _, truth := range []string{"true", "True", "1"} {
+		w.do(400, "DELETE", "/queues/%2F/q?if-empty="+truth, "")
+		w.do(400, "DELETE", "/exchanges/%2F/x?if-unused="+truth, "")
+	}
+	w.do(204, "DELETE", "/queues/%2F/q?if-empty=False", "")
+}

@@ -197,6 +197,12 @@ func Escaped(query string) string {
 // Asked reports whether a query parameter is "true".
 func (q *Request) Asked(name string) bool { return q.HTTP.URL.Query().Get(name) == "true" }
 
+// Condition is Asked for a parameter that guards a deletion. It also takes True and 1, which is how Python and PHP write a boolean.
+func (q *Request) Condition(name string) bool {
+	on, _ := strconv.ParseBool(q.HTTP.URL.Query().Get(name)) // false if it is missing
+	return on
+}
+
 // Integer reads a JSON number without a fraction.
 func Integer(value any) (int64, bool) {
 	n, _ := value.(json.Number)

@@ -117,7 +117,7 @@ func (q *request) purgeQueue(one *topology.Queue) (*api.Answer, error) {
 
 // deleteQueue deletes a queue, subject to if-empty and if-unused. Only rabbitmqctl on the control socket may delete an exclusive queue.
 func (q *request) deleteQueue(one *topology.Queue) (*api.Answer, error) {
-	do := &protocol.QueueDelete{Queue: one.Name, IfEmpty: q.Asked("if-empty"), IfUnused: q.Asked("if-unused")}
+	do := &protocol.QueueDelete{Queue: one.Name, IfEmpty: q.Condition("if-empty"), IfUnused: q.Condition("if-unused")}
 	if one.Exclusive && q.Principal.IsOperator() && !do.IfEmpty && !do.IfUnused {
 		return api.Done(q.Editor.DeleteQueue(q.Context(), one.VHost, one.Name, one.ID, nil))
 	}
