@@ -27,6 +27,7 @@ func control(tool string, args []string, from settings.Sources) int {
 	}
 	from.Partial = true
 	from.Flags, i.Args = dataDir(args)
+	i.Local = from.Flags != nil
 	values, err := loadSettings(from)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "warren:", err)                                             // the broker may have other settings
@@ -39,13 +40,19 @@ func control(tool string, args []string, from settings.Sources) int {
 	if values.Said("node_name") || tool != "warren ctl" && i.Socket != "" && !fileExists(i.Socket) { // RabbitMQ's tools go by the name
 		i.Socket = cmp.Or(namedSocket(values, i.Nearby), i.Socket)
 	}
+	if values.Where("node_name") == "RABBITMQ_NODENAME" && values.DirBeside() != "" && !values.Said("control_socket") {
+		i.Node = values.Text("node_name")
+	}
 	i.Cookie = func() (authority.Cookie, error) { return cookieOf(values) }
 	return ctl.Run(i)
 }
 
+// isLocated reports whether the settings say where the broker's socket is.
+func isLocated(v *settings.Values) bool { return v.Said("data_dir") || v.Said("control_socket") }
+
 // namedSocket returns the socket of the node on this machine that has the configured name; "" if the settings specify a location.
 func namedSocket(v *settings.Values, nearby nodes.List) string {
-	if v.Said("data_dir") || v.Said("control_socket") {
+	if isLocated(v) {
 		return ""
 	}
 	if n, _ := nearby.Find(v.Text("node_name"), ""); n != nil { // nil if several match
@@ -80,7 +87,7 @@ const (
 // at one of the usual places. If the socket is disabled, no other is substituted.
 func localSocket(v *settings.Values, usual ...string) string {
 	socket, found := configure.ControlSocket(v), slices.IndexFunc(usual, fileExists)
-	if socket == "" || v.Said("data_dir") || v.Said("control_socket") || fileExists(socket) || found < 0 {
+	if socket == "" || isLocated(v) || fileExists(socket) || found < 0 {
 		return socket
 	}
 	return usual[found]

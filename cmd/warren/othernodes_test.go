@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/authority"
 )
 
@@ -110,4 +112,35 @@ func TestADetachedNodeIsFoundByItsDefaultName(t *testing.T) {
 	i.env = slices.DeleteFunc(i.env, func(v string) bool { return strings.HasPrefix(v, "RABBITMQ_MNESIA_BASE=") })
 	i.must("rabbitmqctl -n rabbit await_startup --timeout 30")
 	i.must("rabbitmqctl stop", pidFile)
+}
+
+// TestACommandGoesOnlyToTheNodeThatIsMeant, not to another one that the tool would find by itself.
+func TestACommandGoesOnlyToTheNodeThatIsMeant(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("XDG_STATE_HOME", dir)
+	run(t, dir, "--node-name", "here")
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	tool := func(args ...string) int {
+		return control("warren ctl", append(args, "-q"), settings.Sources{Environ: os.Environ()})
+	}
+
+	t.Setenv("RABBITMQ_NODENAME", "gone")
+	if code := tool("delete_vhost", "/"); code != 69 {
+		t.Errorf("with the name of a node that does not run: exit code %d", code)
+	}
+	t.Setenv("RABBITMQ_NODENAME", "here")
+	if code := tool("list_queues", "-p", "/"); code != 0 {
+		t.Errorf("with the name of a node that is not in the user's list: exit code %d", code)
+	}
+
+	other := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("WARREN_URL was asked for %s", r.URL) }))
+	defer other.Close()
+	t.Setenv("WARREN_URL", other.URL)
+	if code := control("rabbitmqadmin", []string{"--data-dir", "warren-data", "list", "vhosts"}, settings.Sources{}); code != 0 {
+		t.Errorf("rabbitmqadmin with --data-dir: exit code %d", code)
+	}
+	if code := tool("--data-dir", "warren-data", "delete_vhost", "/"); code != 0 {
+		t.Errorf("with --data-dir: exit code %d", code)
+	}
 }

@@ -172,8 +172,8 @@ var adminFormats = []string{"table", "tsv", "long", "kvp", "bash", "raw_json", "
 // reach creates the client for the broker that the options specify. If they specify none, it uses the local broker's socket, if that exists.
 func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 	named := slices.ContainsFunc([]string{"host", "port", "username", "password", "base-uri", "ssl"}, func(f string) bool { return flags[f] != "" })
-	if !named && a.Getenv(variableURL) == "" && a.Socket != "" {
-		if _, err := os.Stat(a.Socket); err == nil {
+	if !named && a.environmentURL() == "" && a.Socket != "" {
+		if _, err := os.Stat(a.Socket); err == nil || a.Local {
 			a.client = socketClient(a.Socket, timeout)
 			return nil
 		}
@@ -181,7 +181,7 @@ func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 	base := flags["base-uri"]
 	onlyCredentials := flags["host"]+flags["port"]+flags["ssl"]+flags["config"]+flags["node"] == ""
 	if base == "" && (!named || onlyCredentials) {
-		base = a.Getenv(variableURL)
+		base = a.environmentURL()
 	}
 	u, err := adminURL(base, flags)
 	if err != nil {

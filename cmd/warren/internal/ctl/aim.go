@@ -94,6 +94,12 @@ func (cl *client) name() (string, error) {
 	return o.Node, err
 }
 
+// isOtherThan reports whether a node answers, and has another name.
+func (cl *client) isOtherThan(wanted string) bool {
+	here, _ := cl.name() // the command reports a failure
+	return here != "" && !nodes.Called(here, wanted)
+}
+
 // member returns the cluster's node with a name, or the zero value if there is none or the request fails.
 func (cl *client) member(wanted string) nodeOf {
 	var all []nodeOf

@@ -35,9 +35,16 @@ const defaultTimeout = 60 * time.Second
 // variableURL is the environment variable with the broker's URL, used if no option specifies one.
 const variableURL = "WARREN_URL"
 
+func (i *Invocation) environmentURL() string {
+	if i.Local {
+		return ""
+	}
+	return i.Getenv(variableURL)
+}
+
 // connect finds the broker: by --url, by the environment variable, or over the local socket.
 func connect(c *call) (*client, error) {
-	timeout, address := duration(c.seconds()), cmp.Or(c.more["url"], c.Getenv(variableURL))
+	timeout, address := duration(c.seconds()), cmp.Or(c.more["url"], c.environmentURL())
 	if c.cmd.offline {
 		return nil, nil
 	}
@@ -45,6 +52,9 @@ func connect(c *call) (*client, error) {
 		return newClient(address, timeout)
 	}
 	home := socketClient(c.Socket, timeout)
+	if c.options.node == "" && c.Node != "" && home.isOtherThan(c.Node) {
+		c.options.node = c.Node
+	}
 	if c.options.node == "" {
 		return home, nil
 	}

@@ -44,6 +44,10 @@ type Invocation struct {
 	Getenv func(string) string
 	// Socket is the path of the local broker's socket; "" if there is none.
 	Socket string
+	// Local: the command line has chosen the socket, which overrides a URL in the environment.
+	Local bool
+	// Node is the node that the environment names, if the socket may be another's.
+	Node string
 	// Nearby has the other nodes on this machine.
 	Nearby nodes.List
 	// Cookie returns the cookie for reaching nodes on other machines; nil: there is none. Those nodes listen on the port of ClusterAddress.
