@@ -168,8 +168,7 @@ func (m *member) reachVoters() {
 }
 
 // nextConfChange picks the next membership change, in this order: add a missing node as a learner; promote a learner that has caught up, or
-// remove an unwanted one; and, once all wanted nodes vote, remove an unwanted voter. A learner must have all membership changes before it
-// is promoted: without the one that added it, it may consider itself removed (see removed).
+// remove an unwanted one; and, once all wanted nodes vote, remove an unwanted voter. A damaged leader leaves that to its successor.
 func (m *member) nextConfChange() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	conf := m.log.conf
 	for _, id := range m.wantVoters {
@@ -184,9 +183,9 @@ func (m *member) nextConfChange() (kind raftpb.ConfChangeType, node uint64, due 
 	}
 	known := m.progress()
 	for _, id := range conf.Learners {
-		if pr := known[id]; !slices.Contains(m.wantVoters, id) {
+		if !slices.Contains(m.wantVoters, id) {
 			return raftpb.ConfChangeRemoveNode, id, true
-		} else if m.countsAsActive(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.hard.Commit && pr.Match >= m.log.confIndex {
+		} else if m.mayVote(known[id], id) {
 			if dead, is := m.removableFirst(known); is {
 				return raftpb.ConfChangeRemoveNode, dead, true
 			}
@@ -199,16 +198,25 @@ func (m *member) nextConfChange() (kind raftpb.ConfChangeType, node uint64, due 
 		}
 	}
 	for _, id := range conf.Voters {
-		if slices.Contains(m.wantVoters, id) || !m.canDoWithout(id, known) {
+		if slices.Contains(m.wantVoters, id) || !m.canDoWithout(id, known) || m.unfit() {
 			continue
 		}
 		if id == m.host.Node {
-			m.handOver(m.wantVoters)
+			m.handOver(m.serving(m.wantVoters))
 			return 0, 0, false
 		}
 		return raftpb.ConfChangeRemoveNode, id, true
 	}
 	return 0, 0, false
+}
+
+// mayVote reports whether a learner can be promoted. It must have all membership changes: without the one that added it, it may consider
+// itself removed (see removed). A second voter must also be in good order, since every commit needs it, even that of its removal.
+func (m *member) mayVote(pr tracker.Progress, id uint64) bool {
+	if len(m.log.conf.Voters) == 1 && (!m.serves[id] || m.worker.disk.peers[id].recent >= stallTicks && pr.Match < m.log.hard.Commit) {
+		return false
+	}
+	return m.countsAsActive(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.hard.Commit && pr.Match >= m.log.confIndex
 }
 
 // removableFirst returns a silent voter that is to be removed, if one more voter would raise the quorum. It is removed before a learner is

@@ -53,7 +53,7 @@ func (m *member) annotate(beat *raftpb.Message) *raftpb.Message {
 	}
 	if beat.GetType() == raftpb.MsgHeartbeat {
 		beat.RejectHint = new(uint64(m.time.now()))
-	} else if m.worker.starting() || m.applier.reads.stuck() {
+	} else if m.worker.starting() || m.applier.reads.stuck() || m.unfit() {
 		beat.Reject = new(true)
 	}
 	return beat

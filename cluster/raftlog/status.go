@@ -15,8 +15,8 @@ type Peer struct {
 	Leaves  bool          // it is giving up its damaged copy
 	// Behind: it lacks entries that only the leader has retained. Another leader would have to send it a snapshot.
 	Behind bool
-	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log, or is stuck in a read. As leader
-	// it would keep sessions waiting.
+	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log, or is stuck in a read, or its
+	// copy is damaged. As leader it would keep sessions waiting.
 	Starting bool
 	Slow     bool // recently it was frozen, or its disk stalled or was much slower than the leader's
 }

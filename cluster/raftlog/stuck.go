@@ -48,5 +48,10 @@ func (m *member) yieldIfStuck() {
 	if reads.ticks == stuckTicks+1 {
 		m.logger.Warn().Msg("a read from the disk has taken two seconds: this node leaves the lead of the group to another that can take it")
 	}
-	m.handOver(slices.DeleteFunc(slices.Clone(m.log.conf.Voters), func(id uint64) bool { return !m.serves[id] }))
+	m.handOver(m.serving(m.log.conf.Voters))
+}
+
+// serving returns those of nodes that are ready to lead: see Peer.Starting.
+func (m *member) serving(nodes []uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(nodes), func(id uint64) bool { return !m.serves[id] })
 }
