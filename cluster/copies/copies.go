@@ -283,6 +283,12 @@ func (l *Layout) Of(id uint64) Place { return l.places[id] }
 // Holds reports whether a node is to have a copy of a group.
 func (l *Layout) Holds(id, node uint64) bool { return slices.Contains(l.places[id].Members, node) }
 
+// replaceable reports whether a group may be able to release its copy on a node: two others remain, or the node may have no vote yet.
+func (l *Layout) replaceable(id, node uint64) bool {
+	of := l.places[id]
+	return len(of.Members) >= 3 || of.From != 0 && of.From != node
+}
+
 // initialMembers returns the members to open a group with on a node: its initial members, or nil if the node joins it.
 func (l *Layout) initialMembers(id, node uint64) []uint64 {
 	if first := l.places[id].First; slices.Contains(first, node) {

@@ -57,7 +57,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 	if damage == nil && !c.given[id] {
 		damage = c.givesUp
 	}
-	if damage == nil || len(l.Of(id).Members) < 3 || c.spoilt[id] && c.givesUp == nil {
+	if damage == nil || !l.replaceable(id, c.Node) || c.spoilt[id] && c.givesUp == nil {
 		return nil
 	}
 	if !served && c.stillNeeded(id) {
