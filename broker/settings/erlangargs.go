@@ -54,12 +54,17 @@ func erlangWords(text string) (words []string) {
 	return words
 }
 
-// putErlang records a setting, and reports whether it has a key and a valid scalar value.
+// putErlang records a setting, and reports whether it has a key and a valid scalar value. It refuses data_dir, which the first
+// release ignored here: an upgraded broker would start empty.
 func (l *loading) putErlang(flag, name, term, where string) bool {
 	key := cmp.Or(erlangKeys[name], aliases[name], name)
 	if flag != "-rabbit" {
 		key = strings.TrimPrefix(flag, "-rabbitmq_") + "." + name
 	}
 	s, parts := Find(key), erlangScalar.FindStringSubmatch(cmp.Or(erlangValues[name+" "+term], term))
-	return s != nil && !s.FlagOnly && parts != nil && l.put(s, key, cmp.Or(parts[1:]...), where, fromVariable) == nil
+	taken := s != nil && !s.FlagOnly && key != "data_dir" && parts != nil && l.put(s, key, cmp.Or(parts[1:]...), where, fromVariable) == nil
+	if taken && name == "vm_memory_high_watermark" {
+		delete(l.values.set, name+".absolute") // it would win
+	}
+	return taken
 }

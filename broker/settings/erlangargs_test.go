@@ -28,3 +28,20 @@ func TestSettingsAmongErlangsArguments(t *testing.T) {
 		}
 	}
 }
+
+func TestAWatermarkAmongErlangsArgumentsOverridesAnAbsoluteOne(t *testing.T) {
+	for value, stays := range map[string]bool{"0.5": false, "much": true} {
+		v := load(t, fileWith(t, "vm_memory_high_watermark.absolute = 1GB", "RABBITMQ_SERVER_START_ARGS=-rabbit vm_memory_high_watermark "+value))
+		if got := v.Said("vm_memory_high_watermark.absolute"); got != stays {
+			t.Errorf("with %s, the file's limit holds: %v", value, got)
+		}
+	}
+}
+
+// TestErlangsArgumentsDoNotMoveTheData: an upgraded broker would start empty.
+func TestErlangsArgumentsDoNotMoveTheData(t *testing.T) {
+	v := load(t, fileWith(t, "data_dir = here", `RABBITMQ_SERVER_START_ARGS=-rabbit data_dir "elsewhere"`))
+	if got := v.Text("data_dir"); got != "here" || len(v.Warnings) != 1 {
+		t.Errorf("the directory is %q, with the warnings %q", got, v.Warnings)
+	}
+}
