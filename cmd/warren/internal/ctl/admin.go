@@ -338,7 +338,7 @@ func (a *admin) host() string { return cmp.Or(a.vhost, a.ownVHost, "/") }
 
 func (a *admin) publish() error {
 	v, err := a.takes("routing_key", "exchange payload properties payload_encoding")
-	if err != nil {
+	if err := cmp.Or(err, a.checkWords()); err != nil {
 		return err
 	}
 	payload, given := a.values["payload"]

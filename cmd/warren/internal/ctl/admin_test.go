@@ -52,7 +52,7 @@ func TestAdminAsksNothingAfterAMistake(t *testing.T) {
 		"queues delete --name", "queues purge --vhost --name q", "get messages --queue --count 1", "vhosts delete --name --idempotently",
 		"get queue=orders old ackmode=ack_requeue_false", "get messages --queue orders old",
 		"declare binding source=x destination=q routingkey=k",
-		"publish message --routing-key q --payload-file body",
+		"publish message --routing-key q --payload-file body", "publish routing_key=q payload=two apples",
 		"-c " + filepath.Join(dir, "none") + " delete queue name=q",
 	} {
 		f := newFake(t, nil)
