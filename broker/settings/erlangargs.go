@@ -38,10 +38,13 @@ func (l *loading) erlangArguments() {
 	}
 }
 
-// erlangWords splits at the spaces outside of brackets.
+// erlangWord matches up to the next space outside of double quotes.
+var erlangWord = regexp.MustCompile(`(?:"[^"]*"|\S)+`)
+
+// erlangWords splits at the spaces outside of double quotes and brackets.
 func erlangWords(text string) (words []string) {
 	depth := 0
-	for word := range strings.FieldsSeq(text) {
+	for _, word := range erlangWord.FindAllString(text, -1) {
 		if depth > 0 {
 			words[len(words)-1] += word
 		} else {

@@ -10,12 +10,12 @@ import (
 func TestSettingsAmongErlangsArguments(t *testing.T) {
 	from := fileWith(t, "consumer_timeout = 1", "WARREN_HEARTBEAT=9", "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="+
 		`-rabbit log [{console, [{level, error}]}] disk_free_limit 2000 heartbeat 8 channel_max 5 consumer_timeout false +S 2:2 -kernel frame_max 9000 `+
-		`-rabbitmq_management load_definitions "/d.json" -rabbit default_user <<"ann">> loopback_users [] ssl_options [{password,"canary"}] frame_max 12 zone`)
+		`-rabbitmq_management load_definitions "/d.json" -rabbit default_user <<"ann">> default_pass "a canary in a cage" loopback_users [] ssl_options [{password,"canary"}] frame_max 12 zone`)
 	from.EnvFile = filepath.Join(write(t, map[string]string{"env": `SERVER_START_ARGS="-rabbit channel_max 6"`}), "env")
 	v := load(t, from)
 	for key, want := range map[string]string{
 		"disk_free_limit.absolute": "2000", "heartbeat": "9", "channel_max": "6", "consumer_timeout": "undefined", "frame_max": "131072",
-		"management.load_definitions": "/d.json", "default_user": "ann", "loopback_users": "none",
+		"management.load_definitions": "/d.json", "default_user": "ann", "default_pass": "a canary in a cage", "loopback_users": "none",
 	} {
 		if got := v.Text(key); got != want {
 			t.Errorf("%s is %q, want %q", key, got, want)
