@@ -272,7 +272,7 @@ func (a *admin) take(args []string) {
 // first word may name another object.
 func (a *admin) checkWords(columns ...string) error {
 	for _, word := range a.names {
-		if column, _, _ := strings.Cut(word, "."); !slices.Contains(columns, column) {
+		if column, _, _ := strings.Cut(word, "."); word != "" && !slices.Contains(columns, column) {
 			return usage("Argument %q not in the name=value format", word)
 		}
 	}

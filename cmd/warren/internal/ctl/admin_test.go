@@ -306,8 +306,8 @@ func TestAdminFindsItsTargetInVariablesAndFiles(t *testing.T) {
 
 func TestNothingIsDestroyedAtAURLThatIsNotOfTheNamedNode(t *testing.T) {
 	const purge = "DELETE /api/queues/%2F/q/contents"
-	for node, want := range map[string]string{"a@prod": purge, "b": purge, "a@staging": ""} {
-		f := newFake(t, map[string]string{"GET /api/overview": `{"node":"a@prod"}`, "GET /api/nodes": `[{"name":"b@prod"}]`, purge: "204 "})
+	for node, want := range map[string]string{"a": purge, "a@localhost": purge, "b@prod": purge, "b": purge, "a@staging": ""} {
+		f := newFake(t, map[string]string{"GET /api/overview": `{"node":"a"}`, "GET /api/nodes": `[{"name":"b@prod"}]`, purge: "204 "})
 		if _, stderr, code := f.run("rabbitmqctl", "-n", node, "purge_queue", "q"); strings.Join(f.changes(), "") != want || (code == exitOK) != (want != "") {
 			t.Errorf("%s: exit code %d, %s, asked %q", node, code, stderr, f.asked)
 		}

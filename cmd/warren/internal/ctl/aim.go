@@ -60,6 +60,9 @@ func (c *call) checkCluster() error {
 	if c.client.member(wanted).Name != "" || c.client.resolve(wanted) != "" {
 		return nil
 	}
+	if here, _ := c.client.name(); nodes.Called(here, wanted) { // answering reports a failure
+		return nil
+	}
 	return answering(c)
 }
 
