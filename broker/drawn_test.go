@@ -22,7 +22,7 @@ func TestRequestsThatCrossFaults(t *testing.T) {
 	for seed := range *drawnSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := newDrawing(t, seed)
+				d := newDrawing(t, seed, func(span time.Duration) { time.Sleep(span) })
 				defer func() {
 					if t.Failed() {
 						t.Log(strings.Join(d.history, "\n"))
@@ -55,9 +55,9 @@ type drawing struct {
 	commits []*work
 }
 
-func newDrawing(t *testing.T, seed uint64) *drawing {
+func newDrawing(t *testing.T, seed uint64, advance func(time.Duration)) *drawing {
 	d := &drawing{Rand: rand.New(rand.NewPCG(seed, 1)), lossy: map[string]bool{"passing": true}}
-	d.stage, d.outages = newStage(t, min(3, 1+2*d.IntN(4))), d.oneIn(3)
+	d.stage, d.outages = newStage(t, min(3, 1+2*d.IntN(4)), advance), d.oneIn(3)
 	d.note("%d nodes, outages %v", len(d.brokers), d.outages)
 	l := d.client(0).channel(1)
 	l.call(&protocol.QueueDeclare{Queue: "dead", Durable: true})
@@ -279,7 +279,7 @@ func (d *drawing) fault() {
 func (d *drawing) wait(span time.Duration) {
 	d.exchange()
 	d.note("%v", span)
-	time.Sleep(span)
+	d.advance(span)
 	d.exchange()
 }
 

@@ -20,14 +20,15 @@ import (
 // stage is one broker or a cluster in a synctest bubble. The test decides when logs commit, who leads them, and what the network carries.
 type stage struct {
 	t       *testing.T
-	brokers []*Broker // node 1 is the first
+	advance func(time.Duration) // moves synctest's clock
+	brokers []*Broker           // node 1 is the first
 	logs    [2]stagedLog
 	lines   [3][3]lane // by sender and receiver
 	watches [3]lane    // changes of the metadata on their way to each broker
 }
 
-func newStage(t *testing.T, nodes int) *stage {
-	s, shared := &stage{t: t}, meta.NewMemory(nil, 0)
+func newStage(t *testing.T, nodes int, advance func(time.Duration)) *stage {
+	s, shared := &stage{t: t, advance: advance}, meta.NewMemory(nil, 0)
 	s.eachLane(func(l *lane) { l.hold(nodes > 1) })
 	alive, logger := map[uint64]uint64{}, zerolog.New(s)
 	for i := range uint64(nodes) {
@@ -63,7 +64,7 @@ func (s *stage) close() {
 			s.t.Error(err)
 		}
 	}
-	time.Sleep(time.Minute)
+	s.advance(time.Minute)
 }
 
 // Write takes the brokers' log, and fails the test for a bug.

@@ -24,6 +24,7 @@ func TestRequestsThatCrossAnEnding(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x := newCrossing(t, seed)
+				x.advance = func(span time.Duration) { time.Sleep(span) }
 				defer func() {
 					if t.Failed() {
 						t.Log(strings.Join(x.history, "\n"))
@@ -44,6 +45,7 @@ func TestRequestsThatCrossAnEnding(t *testing.T) {
 type crossing struct {
 	*rand.Rand
 	*node
+	advance  func(time.Duration) // moves synctest's clock
 	p        *piped
 	out      []byte // not written yet
 	writes   chan []byte
@@ -317,9 +319,9 @@ func (x *crossing) lag() {
 	case 3:
 		x.lift()
 	case 4:
-		time.Sleep(2 * time.Millisecond)
+		x.advance(2 * time.Millisecond)
 	case 5:
-		time.Sleep(300 * time.Millisecond)
+		x.advance(300 * time.Millisecond)
 	case 6:
 		x.stall(!x.stalled && x.oneIn(2))
 	}
@@ -384,7 +386,7 @@ func (x *crossing) endConnection() {
 		x.lag()
 	}
 	x.catchUp()
-	time.Sleep(2 * time.Minute)
+	x.advance(2 * time.Minute)
 	x.exchange()
 }
 
