@@ -3,6 +3,8 @@ package management
 import (
 	"net/url"
 	"testing"
+
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // TestAVHostThatIsGoneHasNoBindings: tools that look for a binding before they delete it take a 404 for a failure.
@@ -54,5 +56,19 @@ func TestTheFirstLimitsOfAVHostAreCreated(t *testing.T) {
 	w := newWorld(t)
 	for _, status := range []int{201, 204} {
 		w.do(status, "PUT", "/parameters/vhost-limits/%2F/limits", `{"value":{"max-queues":5}}`)
+	}
+}
+
+// TestAQueueIsEmptyBeforeItsGroupHasIt: scripts read its length right after they have declared it.
+func TestAQueueIsEmptyBeforeItsGroupHasIt(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/first", "")
+	w.get("/queues") // the group has begun to lead
+	w.disk.stalled = make(chan oplog.Batch, 100)
+	for _, kind := range []string{"classic", "quorum", "stream"} {
+		w.do(201, "PUT", "/queues/%2F/"+kind, `{"durable":true,"arguments":{"x-queue-type":"`+kind+`"}}`)
+		if one, list := at(w.get("/queues/%2F/"+kind), "messages"), at(w.get("/queues?page=1&name="+kind), "items", 0, "messages"); one != 0.0 || list != 0.0 {
+			t.Errorf("%s: %v messages, and %v in the list", kind, one, list)
+		}
 	}
 }
