@@ -17,12 +17,11 @@ type death struct {
 	time     uint64   // seconds
 }
 
-// record adds the death to the message's headers, and returns the history, newest first, and the new properties. The expiration is removed,
-// so that the message does not expire again.
-func (d *death) record(m *message.Message) (deaths protocol.Array, props []byte) {
+// record returns a message's history, newest first, and its headers, both with the death added.
+func (d *death) record(m *message.Message) (deaths protocol.Array, headers protocol.Table) {
 	properties := protocol.Properties(m.Props)
 	raw, _ := properties.Headers()
-	headers := slices.Grow(raw.Decode(), len(deathMarks))
+	headers = slices.Grow(raw.Decode(), len(deathMarks))
 	history := protocol.Array(nil)
 	if m.Flags&message.FlagCounts != 0 { // otherwise its x-death was not written by this broker
 		value, _ := headers.Get("x-death")
@@ -40,13 +39,15 @@ func (d *death) record(m *message.Message) (deaths protocol.Array, props []byte)
 	}
 	headers = set(headers, "x-last-death-reason", d.reason.String())
 	headers = set(headers, "x-last-death-queue", d.queue)
-	headers = set(headers, "x-last-death-exchange", d.exchange)
-	var room [1024]byte // for the usual headers
-	props = protocol.AppendWithHeaders(nil, properties, protocol.AppendTable(room[:0], headers))
-	if expires {
-		props = protocol.AppendWithout(nil, protocol.Properties(props), protocol.FlagExpiration)
+	return deaths, set(headers, "x-last-death-exchange", d.exchange)
+}
+
+// appendDeadProperties appends properties with other headers. The expiration is removed, so that the message does not expire again.
+func appendDeadProperties(dst []byte, properties protocol.Properties, headers protocol.RawTable) []byte {
+	if _, expires := properties.Expiration(); expires {
+		properties = protocol.AppendWithout(nil, properties, protocol.FlagExpiration)
 	}
-	return deaths, props
+	return protocol.AppendWithHeaders(dst, properties, headers)
 }
 
 // add puts the death first in the history: as a new entry, or by incrementing the entry for the same queue and reason.

@@ -149,6 +149,7 @@ func (f *Forwarder) sendAll(list []batch) {
 			f.send(r.of, &list[i])
 		}
 	}
+	f.last = rewritten{} // it would keep the fetched bytes in memory
 	clear(f.line[:len(list)])
 	f.line, f.asking = f.line[len(list):], false
 }

@@ -29,6 +29,7 @@ type narrow struct {
 	numbers []uint64 // of the letters that are
 	arrived []uint64 // in the order in which they came
 	refused int
+	batches int // that were taken
 }
 
 // Handle implements dispatch.Groups.
@@ -44,6 +45,7 @@ func (n *narrow) Propose(b oplog.Batch) error {
 		return dispatch.ErrRefused
 	}
 	n.octets += len(b.Data)
+	n.batches++
 	return queue.Publishes(b.Data, func(_ uint16, number uint64, count uint32) {
 		for i := range uint64(count) {
 			n.numbers, n.arrived = append(n.numbers, number+i), append(n.arrived, number+i)

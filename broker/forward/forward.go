@@ -7,7 +7,8 @@
 //
 //  1. Wake reports that a queue has dead letters.
 //  2. The forwarder fetches some from the outbox, with their bytes, on the group's goroutine.
-//  3. Each is rewritten (x-death and related headers), routed by the newest Catalog, and proposed to every group on its route.
+//  3. Each is rewritten (x-death and related headers), routed by the newest Catalog, and proposed to every group on its route,
+//     in one batch with its neighbours.
 //  4. When all of these have confirmed, the letter is removed from the outbox.
 package forward
 
@@ -53,7 +54,9 @@ type Forwarder struct {
 	line      []request // outboxes that want letters
 	asking    bool      // the group is collecting for the first of these
 	load      load
-	unsettled []queue.ID // outboxes with letters that the machine may forget
+	last      rewritten
+	proposals []*proposal // of the outbox that is being sent
+	unsettled []queue.ID  // outboxes with letters that the machine may forget
 
 	mu           sync.Mutex // guards what follows
 	arrived      *sync.Cond
@@ -253,6 +256,7 @@ func (f *Forwarder) send(o *outbox, b *batch) {
 		o.next = l.Number + 1
 		f.begin(o, &b.from, l)
 	}
+	f.propose(o)
 	if b.more && len(b.letters) == 0 {
 		return // a letter cannot be read: the next wake-up retries
 	}
@@ -274,6 +278,9 @@ func (f *Forwarder) begin(o *outbox, from *queue.Origin, l *fetched) {
 		}
 		f.addToLoad(o, &sent)
 		o.flight[l.Number] = sent
+		if slices.ContainsFunc(f.proposals, (*proposal).full) {
+			f.propose(o)
+		}
 		return
 	}
 	f.finish(from.ID, o, l.Number, sent)
@@ -289,6 +296,12 @@ func (f *Forwarder) answered(e *group.Event) {
 	if e.Kind == queue.DontWait {
 		f.removeAllFromLoad(o)
 	}
+	f.count(o, e, false)
+	f.fetch(id)
+}
+
+// count marks the parts that an event answers, and finishes the letters that have no other. With keep, all refused ones are retried.
+func (f *Forwarder) count(o *outbox, e *group.Event, keep bool) {
 	for number := e.Number; number < e.Number+uint64(e.Count); number++ {
 		l, known := o.flight[number]
 		at := slices.IndexFunc(l.parts, func(p part) bool { return p.group == e.Group && p.channel == e.Channel })
@@ -299,15 +312,15 @@ func (f *Forwarder) answered(e *group.Event) {
 			l.had = append(l.had, l.parts[at].queues...)
 		}
 		l.parts = slices.Delete(l.parts, at, at+1)
-		l.refused = l.refused || e.Kind == queue.Refuse
-		o.flight[number] = l
-		if len(l.parts) == 0 {
-			f.removeFromLoad(o, &l)
-			delete(o.flight, number)
-			f.finish(id, o, number, l)
+		l.refused, l.keep = l.refused || e.Kind == queue.Refuse, l.keep || keep
+		if len(l.parts) > 0 {
+			o.flight[number] = l
+			continue
 		}
+		f.removeFromLoad(o, &l)
+		delete(o.flight, number)
+		f.finish(f.keys[o.key], o, number, l)
 	}
-	f.fetch(id)
 }
 
 // finish settles a letter that has arrived or has no target. A refused letter that must arrive is retried.

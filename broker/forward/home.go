@@ -108,5 +108,5 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 	}
 	m.Flags &^= message.FlagProducer | message.FlagLetter | message.FlagRedelivered
 	m.Deliveries, m.Acquired = 0, 0
-	return f.propose(route, m, from, l.Number, letter{keep: true})
+	return f.gather(route, m, from, l.Number, letter{keep: true})
 }

@@ -9,15 +9,20 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
+func (d *death) applyTo(m *message.Message) {
+	_, headers := d.record(m)
+	m.Props = appendDeadProperties(nil, m.Props, headers.Raw())
+}
+
 // TestTheWayHome after two deaths leads to where the first was, with the key of then.
 func TestTheWayHome(t *testing.T) {
 	l := protocol.PropertyList{Present: protocol.FlagHeaders | protocol.FlagExpiration, Expiration: "5000", Headers: protocol.Table{{Key: "mine", Value: int32(1)}}.Raw()}
 	m := message.Message{Exchange: []byte("shop"), RoutingKey: []byte("orders.new"), Props: l.Append(nil)}
 	first := death{queue: "orders", reason: queue.Rejected, exchange: "shop", keys: []string{"orders.new", "copy"}, time: 1}
-	_, m.Props = first.record(&m)
+	first.applyTo(&m)
 	m.Exchange, m.RoutingKey, m.Flags = nil, []byte("dead"), message.FlagCounts|message.FlagPersistent
 	second := death{queue: "dead", reason: queue.ExpiredTTL, exchange: "", keys: []string{"dead"}, time: 2}
-	_, m.Props = second.record(&m)
+	second.applyTo(&m)
 	m.RoutingKey = []byte("deader")
 	if h, died := HomeOf(&m); !died || h != (Home{"orders", "shop", "orders.new"}) {
 		t.Errorf("%+v %v", h, died)
@@ -42,7 +47,7 @@ func TestAHomeFitsIntoAMessage(t *testing.T) {
 		{queue: "q", exchange: longest, keys: []string{longest + "x"}}: false,
 	} {
 		m := message.Message{Props: (&protocol.PropertyList{}).Append(nil), Body: []byte("body")}
-		_, m.Props = d.record(&m)
+		d.applyTo(&m)
 		_, died := HomeOf(&m)
 		Revive(&m)
 		var read message.Message

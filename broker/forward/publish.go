@@ -1,10 +1,8 @@
 package forward
 
 import (
-	"errors"
 	"slices"
 
-	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
@@ -12,13 +10,12 @@ import (
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/format"
-	"github.com/warrenmq/warren/store/oplog"
 )
 
 // inherited is the flags that a dead letter keeps from the message: all those that still match its properties.
 const inherited = message.FlagPersistent | message.FlagHighest | message.FlagDedup | message.FlagFilter | message.FlagRekeyed
 
-// publish rewrites a dead letter, routes it, and proposes it to every group on its route. The letters of a deleted queue need not arrive:
+// publish rewrites a dead letter, routes it, and gathers it for every group on its route. The letters of a deleted queue need not arrive:
 // if no target accepts them, they would be retried for ever.
 func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	sent := letter{keep: from.Config.AtLeastOnce && !from.Ended}
@@ -36,12 +33,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	if !from.Config.DeadLetter { // the exchange was unset, and formats before format.V3 do not remember it
 		return letter{}
 	}
-	d := death{
-		queue: from.Name, reason: l.Reason, exchange: string(m.Exchange), keys: publicKeys(&m),
-		time: uint64(f.env.Clock() / 1000),
-	}
-	deaths, props := d.record(&m)
-	route := f.route(c, from, &m, props, deaths, l.Number)
+	props, route := f.rewrite(c, from, &m, l)
 	key := m.RoutingKey
 	if from.Config.DeadLetterKeySet {
 		key = []byte(from.Config.DeadLetterKey)
@@ -68,45 +60,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 		copied.Flags |= m.Flags & (message.FlagHidden | message.FlagManyHidden)
 		copied.Hidden = m.Hidden
 	}
-	return f.propose(route, &copied, from, l.Number, sent)
-}
-
-// propose submits a letter to the groups on its route, in a separate batch for each part.
-func (f *Forwarder) propose(route *routing.Route, m *message.Message, from *queue.Origin, number uint64, sent letter) letter {
-	route.Hold(m, from.Format < format.V3)
-	m.Flags |= message.FlagLetter
-	m.Letter = message.Letter{Source: from.Source, Number: number, Floor: from.Floor}
-	o := f.queues[from.ID]
-	parts := f.partsOf(route, o, number)
-	sent.parts = parts[:0]
-	for _, p := range parts {
-		var b queue.Batch
-		b.Publish(p.channel, number, p.queues, m)
-		to, err := f.env.Groups.Handle(p.group)
-		if err == nil {
-			f.number++
-			err = to.Propose(oplog.Batch{From: oplog.Origin{Node: o.key.Node, Session: o.key.Session, Seq: f.number}, Data: b.Bytes()})
-		}
-		if err != nil { // temporary: the letter stays in the outbox until then
-			f.notTaken(err, p.group)
-			sent.refused, sent.keep = true, true
-			continue
-		}
-		if share := min(to.Share(), dispatch.Window); len(sent.parts) == 0 || share < sent.share {
-			sent.share = share
-		}
-		sent.parts, sent.bytes = append(sent.parts, p), sent.bytes+b.Spread()
-	}
-	return sent
-}
-
-// notTaken logs why a group accepts nothing, once until a different group fails.
-func (f *Forwarder) notTaken(err error, group uint64) {
-	if errors.Is(err, dispatch.ErrRefused) || f.failing == group {
-		return
-	}
-	f.failing = group
-	f.env.Logger.Warn().Err(err).Uint64("group", group).Msg("dead letters are not taken, and wait in their outbox")
+	return f.gather(route, &copied, from, l.Number, sent)
 }
 
 // route finds where a dead letter goes: through the dead-letter exchange, by the configured key or else by all keys it was published with.
@@ -166,7 +120,7 @@ func withoutCycles(c *topology.Catalog, route *routing.Route, deaths protocol.Ar
 	if len(cycle) == 0 {
 		return route, false
 	}
-	kept = &routing.Route{Held: route.Held, Delays: route.Delays}
+	kept = &routing.Route{Kept: route.Kept, Held: route.Held, Delays: route.Delays}
 	for _, g := range route.Groups {
 		all := len(g.Queues)
 		g.Queues = slices.DeleteFunc(slices.Clone(g.Queues), func(id queue.ID) bool {

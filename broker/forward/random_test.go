@@ -50,7 +50,11 @@ func withThreeQueuesBehind(t *testing.T, kind string) *topology.Editor {
 	for _, name := range []string{"a", "b", "c"} {
 		_, err := editor.DeclareQueue(t.Context(), topology.QueueDeclaration{VHost: "/", Name: name}, anybody, nil)
 		must(t, err)
-		must(t, editor.Bind(t.Context(), topology.BindingRequest{VHost: "/", Source: "x", Destination: name}, anybody, nil))
+		binding := topology.BindingRequest{VHost: "/", Source: "x", Destination: name}
+		if kind == "direct" {
+			binding.Key = name
+		}
+		must(t, editor.Bind(t.Context(), binding, anybody, nil))
 	}
 	return editor
 }

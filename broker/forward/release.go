@@ -28,7 +28,7 @@ func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.
 		return letter{}
 	}
 	route := find(v, x, m, x.Name, seedOf(from, number))
-	return f.propose(route, m, from, number, letter{keep: from.Config.Dedup})
+	return f.gather(route, m, from, number, letter{keep: from.Config.Dedup})
 }
 
 // find routes a message unchanged. released names the exchange that must not hold it again.

@@ -98,6 +98,7 @@ func (f *Forwarder) sendAgain(o *outbox, b *batch) {
 	for i := range b.letters {
 		f.begin(o, &b.from, &b.letters[i])
 	}
+	f.propose(o)
 	if _, flies := o.flight[o.refused]; !flies && !o.stuck[o.refused] { // it was purged
 		f.noteRefused(b.from.ID, o, 0)
 	}
