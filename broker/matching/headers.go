@@ -8,27 +8,10 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// headers selects the bindings whose arguments agree with the message's headers (spec 3.1.3.4).
-type headers struct{ all list }
-
-func (x *headers) With(b *Binding) Index    { return &headers{x.all.with(b)} }
-func (x *headers) Without(b *Binding) Index { return &headers{x.all.without(b)} }
-func (x *headers) ByKey() bool              { return false }
-
-func (x *headers) Match(m *Message, visit func(*Target)) {
-	for _, chunk := range x.all.chunks {
-		for _, b := range chunk {
-			if b.headers.matches(m.Headers) {
-				visit(b.Target)
-			}
-		}
-	}
-}
-
 // headerMatch is the parsed form of a binding's arguments.
 type headerMatch struct {
-	any    bool
-	wanted []wantedHeader
+	all, any bool // the mode
+	wanted   []wantedHeader
 }
 
 type wantedHeader struct {
@@ -51,7 +34,7 @@ func bindHeaders(b *Binding) *protocol.Error {
 		return protocol.PreconditionFailed("Invalid x-match field value %s; expected all, any, all-with-x, or any-with-x", protocol.ErlangBinary([]byte(mode)))
 	}
 	withX := strings.HasSuffix(mode, "-with-x")
-	match := &headerMatch{any: strings.HasPrefix(mode, "any")}
+	match := &headerMatch{all: strings.HasPrefix(mode, "all"), any: strings.HasPrefix(mode, "any")}
 	for key, v := range b.Arguments.Each {
 		if k := string(key); k != "x-match" && (withX || !strings.HasPrefix(k, "x-")) {
 			match.wanted = append(match.wanted, wantedHeader{key: k, value: v, anyValue: v.Tag == 'V'})

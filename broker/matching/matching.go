@@ -91,7 +91,7 @@ type Kind struct {
 var kinds = []Kind{
 	{Name: "direct", Description: "AMQP direct exchange, as per the AMQP specification", make: plain(Index(&direct{immutable.NewMap[string, list](nil)}))},
 	{Name: "fanout", Description: "AMQP fanout exchange, as per the AMQP specification", make: plain(Index(&fanout{}))},
-	{Name: "headers", Description: "AMQP headers exchange, as per the AMQP specification", make: plain(Index(&headers{})), bind: bindHeaders},
+	{Name: "headers", Description: "AMQP headers exchange, as per the AMQP specification", make: plain(newHeaders()), bind: bindHeaders},
 	{Name: "topic", Description: "AMQP topic exchange, as per the AMQP specification", make: plain(Index(&topic{})), bind: bindTopic},
 	{Name: "x-consistent-hash", Description: "Consistent Hashing Exchange", Ranked: true, make: newConsistentHash, bind: bindWeight},
 	{Name: "x-delayed-message", Description: "Delayed Message Exchange.", Memory: Delays},
