@@ -24,6 +24,7 @@ type mailbox struct {
 	replyBytes     int // that these carry, apart from bytes
 	events         []group.Event
 	load           int // bytes that the events carry
+	entries        int // that these bytes came from
 	taken          int // the same, for the events that the writer has taken
 	publishAnswers int // events that answer a publish
 	owed           int // replies that the writer cannot send yet
@@ -76,7 +77,7 @@ const owedMax = 1 << 13
 // later, from the log.
 const loadMax = 1 << 20
 
-// An event that arrives behind many others is likely to wait too. If it is short its bytes are copied, so that it does not pin a whole entry in memory.
+// An event's bytes pin their whole entry in memory. Behind those of many entries, an event is likely to wait too, so short bytes are copied.
 const (
 	copyBehind = 16
 	copyBelow  = 16 << 10
@@ -146,17 +147,16 @@ func (b *mailbox) full() bool {
 func (b *mailbox) postEvents(events []group.Event) {
 	b.mu.Lock()
 	before := b.load
+	var last *group.Event // with bytes
 	for i := range events {
 		if n := len(b.events); n > 0 && joins(&b.events[n-1], &events[i]) {
 			b.events[n-1].Count += events[i].Count
 			continue
 		}
 		b.events = append(b.events, events[i])
-		if data := events[i].Data; len(data) > 0 {
-			b.load += len(data)
-			if len(b.events) > copyBehind && len(data) < copyBelow {
-				b.events[len(b.events)-1].Data = bytes.Clone(data)
-			}
+		if len(events[i].Data) > 0 {
+			b.hold(&b.events[len(b.events)-1], last)
+			last = &events[i]
 		}
 		if kind := events[i].Kind; kind == queue.Confirm || kind == queue.Refuse {
 			b.publishAnswers++
@@ -168,6 +168,17 @@ func (b *mailbox) postEvents(events []group.Event) {
 	b.pool.Add(b.load - before)
 	b.mu.Unlock()
 	b.signal()
+}
+
+// hold counts the bytes of an event, and copies them if they would pin one entry too many. last was posted with it, or is nil.
+func (b *mailbox) hold(e, last *group.Event) {
+	b.load += len(e.Data)
+	if last == nil || last.Group != e.Group || last.Index != e.Index {
+		b.entries++
+	}
+	if b.entries > copyBehind && len(e.Data) < copyBelow {
+		e.Data = bytes.Clone(e.Data)
+	}
 }
 
 // room reports whether the mailbox accepts more deliveries. If not, s is woken when it does. When many clients do not read, each gets less space.
@@ -257,7 +268,7 @@ func (b *mailbox) take(orders []order, events []group.Event, owed int) ([]order,
 	b.pool.Add(-b.taken)
 	b.taken = b.load
 	b.bytes, b.load, b.publishAnswers, b.owed = 0, 0, 0, owed
-	b.replies, b.replyBytes = 0, 0
+	b.entries, b.replies, b.replyBytes = 0, 0, 0
 	sleepers := b.sleepers
 	b.sleepers = nil
 	b.mu.Unlock()

@@ -110,3 +110,22 @@ func TestDirectRepliesAreBoundedAndDoNotStopTheReader(t *testing.T) {
 		}
 	}
 }
+
+// TestAMailboxPinsFewEntries, however many deliveries it has of each, and does not copy those of the first ones.
+func TestAMailboxPinsFewEntries(t *testing.T) {
+	const each = 50
+	b := newMailbox()
+	for range 2 {
+		var posted []group.Event
+		for i := range uint64(3 * copyBehind * each) {
+			posted = append(posted, group.Event{Effect: queue.Effect{Kind: queue.Deliver, Index: i / each}, Data: []byte("record")})
+		}
+		b.postEvents(posted)
+		_, taken := b.take(nil, nil, 0)
+		for i := range posted {
+			if pins := &taken[i].Data[0] == &posted[i].Data[0]; pins != (i < copyBehind*each) {
+				t.Fatalf("delivery %d pins its entry: %v", i, pins)
+			}
+		}
+	}
+}
