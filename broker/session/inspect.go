@@ -1,8 +1,9 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
-	"math/big"
+	"hash/maphash"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,7 +106,7 @@ func (r *reader) inspect(c *channel, m *message.Message) (more []string, refusal
 		}
 	}
 	if headers, ok := properties.Headers(); ok {
-		if hasDuplicates(headers) {
+		if mayHaveDuplicates(headers) {
 			headers = dropDuplicates(headers)
 			m.Props = protocol.AppendWithHeaders(nil, protocol.Properties(m.Props), headers)
 		}
@@ -151,16 +152,17 @@ func readExpiration(m *message.Message, text []byte) *protocol.Error {
 	if rest != "" {
 		return badExpiration(s, "leftover_string", strconv.Quote(rest))
 	}
-	n, _ := new(big.Int).SetString(digits, 10)
+	plain := cmp.Or(strings.TrimLeft(digits, "0"), "0")
+	n, _ := strconv.ParseUint(plain, 10, 64) // the largest number, if it does not fit
 	switch {
-	case s[0] == '-' && n.Sign() > 0:
-		return badExpiration(s, "value_negative", "-"+n.String())
-	case n.Cmp(big.NewInt(expirationMax)) > 0:
-		return badExpiration(s, "value_too_large", n.String())
+	case s[0] == '-' && n > 0:
+		return badExpiration(s, "value_negative", "-"+plain)
+	case n > expirationMax:
+		return badExpiration(s, "value_too_large", plain)
 	}
 	m.Flags |= message.FlagExpiration
-	m.Expiration = n.Uint64()
-	if plain := n.String(); plain != s {
+	m.Expiration = n
+	if plain != s {
 		m.Props = protocol.AppendWithShortstr(nil, protocol.Properties(m.Props), protocol.FlagExpiration, []byte(plain))
 	}
 	return nil
@@ -207,22 +209,16 @@ func (r *reader) senderKeys(headers protocol.RawTable, m *message.Message) (keys
 	return keys, nil
 }
 
-// hasDuplicates reports whether a header name occurs twice. It is optimised for few headers.
-func hasDuplicates(headers protocol.RawTable) bool {
-	var seen [16][]byte
-	n := 0
+var headerSeed = maphash.MakeSeed()
+
+// mayHaveDuplicates reports whether two header names have the same hash.
+func mayHaveDuplicates(headers protocol.RawTable) bool {
+	hashes := make([]uint64, 0, 64)
 	for key := range headers.Each {
-		for i := range min(n, len(seen)) {
-			if string(seen[i]) == string(key) {
-				return true
-			}
-		}
-		if n < len(seen) {
-			seen[n] = key
-		}
-		n++
+		hashes = append(hashes, maphash.Bytes(headerSeed, key))
 	}
-	return n > len(seen) && len(dropDuplicates(headers)) != len(headers)
+	slices.Sort(hashes)
+	return len(slices.Compact(hashes)) < len(hashes)
 }
 
 // dropDuplicates keeps only the first header of each name.
