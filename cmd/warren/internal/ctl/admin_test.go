@@ -313,3 +313,14 @@ func TestNothingIsDestroyedAtAURLThatIsNotOfTheNamedNode(t *testing.T) {
 		}
 	}
 }
+
+func TestClearingAMissingParameterIdempotently(t *testing.T) {
+	for _, args := range []string{"parameters clear --component c --name n", "global_parameters clear --name n"} {
+		for option, fails := range map[string]bool{"": true, " --idempotently": false} {
+			f := newFake(t, map[string]string{"GET /api/vhosts/%2F": "{}"})
+			if _, stderr, code := f.run("rabbitmqadmin", strings.Fields(args+option)...); code != exitOK != fails {
+				t.Errorf("%s: exit code %d, %s", args+option, code, stderr)
+			}
+		}
+	}
+}

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"cmp"
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -98,7 +99,10 @@ func (a *admin) command(line []string) error {
 	if problem := c.cmd.check(c); problem != "" {
 		return usage("%s", problem)
 	}
-	return c.cmd.perform(c)
+	if err := c.cmd.perform(c); !errors.Is(err, errNoParameter) || a.values["idempotently"] != "true" {
+		return err
+	}
+	return nil
 }
 
 // v1Keys maps v2 option names to v1 keys, where the two differ.
