@@ -45,3 +45,15 @@ func TestErlangsArgumentsDoNotMoveTheData(t *testing.T) {
 		t.Errorf("the directory is %q, with the warnings %q", got, v.Warnings)
 	}
 }
+
+func FuzzErlangArguments(f *testing.F) {
+	f.Add(`-rabbit log [{console, [{level, error}]}] default_user <<"a b">> heartbeat '8' +S 2:2`)
+	f.Add(`] -rabbitmq_management load_definitions "/d [`)
+	f.Fuzz(func(t *testing.T, text string) {
+		squeeze := strings.NewReplacer(" ", "", "\t", "", "\n", "", "\f", "", "\r", "").Replace
+		if words := erlangWords(text); squeeze(strings.Join(words, "")) != squeeze(text) {
+			t.Errorf("%q has the words %q", text, words)
+		}
+		_, _ = Load(Sources{Environ: []string{"RABBITMQ_SERVER_START_ARGS=" + text}})
+	})
+}
