@@ -3,6 +3,7 @@ package tokens
 import (
 	"cmp"
 	"context"
+	"crypto"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
@@ -16,7 +17,6 @@ import (
 	"time"
 
 	"github.com/MicahParks/jwkset"
-	"github.com/MicahParks/keyfunc/v3"
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/warrenmq/warren/broker/auth"
@@ -27,8 +27,7 @@ import (
 // Issuer is a signer of tokens. Create one with NewIssuer.
 type Issuer struct {
 	IssuerConfig
-	given jwkset.Storage
-	files int // number of files that given was read from
+	given []jwkset.JWK // from files
 	http  http.Client
 
 	turn    chan struct{} // a lock, held while keys are fetched
@@ -68,9 +67,9 @@ func (c IssuerConfig) About() string {
 
 // keys are an issuer's signing keys, and when they were fetched.
 type keys struct {
-	storage jwkset.Storage
-	at      time.Time // also set by a failed attempt
-	err     error     // why that attempt failed
+	all []jwkset.JWK
+	at  time.Time // also set by a failed attempt
+	err error     // why that attempt failed
 }
 
 // endpoints are the URLs from an issuer's discovery document.
@@ -90,7 +89,7 @@ var errNoAnswer = errors.New("the issuer of tokens gives no answer")
 
 // NewIssuer returns an Issuer. files are PEM key files by key id. It does not connect yet.
 func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
-	i := &Issuer{IssuerConfig: c, given: jwkset.NewMemoryStorage(), files: len(files), turn: make(chan struct{}, 1)}
+	i := &Issuer{IssuerConfig: c, turn: make(chan struct{}, 1)}
 	i.http = http.Client{Transport: c.Transport, Timeout: fetchTime, CheckRedirect: func(to *http.Request, via []*http.Request) error {
 		if to.URL.Scheme != "https" || len(via) > 3 {
 			return errors.New("it redirects, which is not followed")
@@ -99,18 +98,16 @@ func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
 	}}
 	for id, file := range files {
 		key, err := readKey(file, id)
-		if err == nil {
-			err = i.given.KeyWrite(context.Background(), key)
-		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
+		i.given = append(i.given, key)
 	}
 	return i, nil
 }
 
 // HasKeys reports whether the issuer has keys from files, which need no fetching.
-func (i *Issuer) HasKeys() bool { return i.files > 0 }
+func (i *Issuer) HasKeys() bool { return len(i.given) > 0 }
 
 func readKey(file, id string) (key jwkset.JWK, err error) {
 	text, err := pemfile.Read(file)
@@ -136,7 +133,7 @@ func readKey(file, id string) (key jwkset.JWK, err error) {
 
 // verify checks a token's signature and returns its claims. It does not check the validity period.
 func (i *Issuer) verify(ctx context.Context, token string) (jwt.MapClaims, error) {
-	claims, err := i.parse(ctx, token, i.given)
+	claims, err := i.parse(token, i.given)
 	if err == nil || i.Keys == "" && i.URL == "" {
 		return claims, refuse(err)
 	}
@@ -145,8 +142,8 @@ func (i *Issuer) verify(ctx context.Context, token string) (jwt.MapClaims, error
 	if have != nil && began.Sub(have.at) > keysTime {
 		have = i.renew(ctx, have)
 	}
-	if have != nil && have.storage != nil {
-		if claims, err = i.parse(ctx, token, have.storage); !errors.Is(err, jwkset.ErrKeyNotFound) {
+	if have != nil && have.all != nil {
+		if claims, err = i.parse(token, have.all); !errors.Is(err, jwkset.ErrKeyNotFound) {
 			return claims, refuse(err)
 		}
 	}
@@ -154,7 +151,7 @@ func (i *Issuer) verify(ctx context.Context, token string) (jwt.MapClaims, error
 	if err != nil {
 		return nil, err
 	}
-	claims, err = i.parse(ctx, token, fresh.storage)
+	claims, err = i.parse(token, fresh.all)
 	return claims, refuse(err)
 }
 
@@ -166,23 +163,35 @@ func refuse(err error) error {
 	return auth.Refused("the token is not taken: " + strings.ReplaceAll(err.Error(), "\n", ", "))
 }
 
-func (i *Issuer) parse(ctx context.Context, token string, from jwkset.Storage) (jwt.MapClaims, error) {
-	find, err := keyfunc.New(keyfunc.Options{Ctx: ctx, Storage: from})
-	if err != nil {
-		return nil, err
-	}
+func (i *Issuer) parse(token string, from []jwkset.JWK) (jwt.MapClaims, error) {
 	options := []jwt.ParserOption{jwt.WithoutClaimsValidation()}
 	if len(i.Algorithms) > 0 {
 		options = append(options, jwt.WithValidMethods(i.Algorithms))
 	}
 	claims := jwt.MapClaims{}
-	_, err = jwt.NewParser(options...).ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) {
-		if _, named := t.Header["kid"]; !named && i.DefaultKey != "" {
-			t.Header["kid"] = i.DefaultKey
-		}
-		return find.KeyfuncCtx(ctx)(t)
+	_, err := jwt.NewParser(options...).ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) {
+		id, _ := t.Header["kid"].(string)
+		return findKeys(from, cmp.Or(id, i.DefaultKey), t.Method.Alg())
 	})
 	return claims, err
+}
+
+// findKeys returns the keys for an algorithm that have an id, which several may share (RFC 7517, 4.5). "" is any id.
+func findKeys(from []jwkset.JWK, id, algorithm string) (found jwt.VerificationKeySet, err error) {
+	for _, one := range from {
+		if about := one.Marshal(); id != "" && about.KID != id || about.ALG != "" && about.ALG.String() != algorithm {
+			continue
+		}
+		key := one.Key()
+		if private, is := key.(crypto.Signer); is {
+			key = private.Public()
+		}
+		found.Keys = append(found.Keys, key)
+	}
+	if found.Keys == nil {
+		err = fmt.Errorf("%w: the issuer has none with the kid %q for the alg %s", jwkset.ErrKeyNotFound, id, algorithm)
+	}
+	return found, err
 }
 
 // renew refreshes stale keys, unless a fetch is in progress. If that fails, the old keys stay for another keysTime.
@@ -198,7 +207,7 @@ func (i *Issuer) renew(ctx context.Context, have *keys) *keys {
 		if i.Failed != nil {
 			i.Failed(fmt.Errorf("the issuer's keys cannot be fetched again, and the last ones stay: %w", err))
 		}
-		fresh = &keys{storage: have.storage, at: time.Now()}
+		fresh = &keys{all: have.all, at: time.Now()}
 	}
 	i.fetched.Store(fresh)
 	return fresh
@@ -225,7 +234,7 @@ func (i *Issuer) fetch(ctx context.Context, since time.Time) (*keys, error) {
 	}
 	fresh, err := i.load(ctx)
 	if err != nil {
-		fresh = &keys{storage: have.storage, at: time.Now(), err: err}
+		fresh = &keys{all: have.all, at: time.Now(), err: err}
 	}
 	i.fetched.Store(fresh)
 	return fresh, err
@@ -246,35 +255,33 @@ func (i *Issuer) load(ctx context.Context) (*keys, error) {
 		i.found = nil // the keys may have moved
 		return nil, err
 	}
-	fresh := &keys{storage: jwkset.NewMemoryStorage(), at: time.Now()}
-	count := 0
+	fresh := &keys{at: time.Now()}
 	for _, raw := range answer.Keys {
-		key, err := parseKey(raw)
-		if err != nil || key.Marshal().KTY == jwkset.KtyOct {
-			continue // an unusable kind of key, or a shared secret that is public
+		if key, err := parseKey(raw); err == nil {
+			fresh.all = append(fresh.all, key)
 		}
-		if err := fresh.storage.KeyWrite(ctx, key); err != nil {
-			return nil, err
-		}
-		count++
 	}
-	if count == 0 {
+	if fresh.all == nil {
 		return nil, fmt.Errorf("%s has no key", redact.URLs(at))
 	}
 	return fresh, nil
 }
 
-// parseKey reads a key of a key set. Only the key's own numbers count: issuers write the certificate and its thumbprints in ways of their own.
+// parseKey reads a key of a key set. Only its numbers, id and algorithm count: issuers write the other fields in ways of their own.
+// A shared secret is an error, since anybody can fetch it.
 func parseKey(raw json.RawMessage) (jwkset.JWK, error) {
-	var key jwkset.JWKMarshal
-	if err := json.Unmarshal(raw, &key); err != nil {
+	var k struct{ KTY, KID, ALG, CRV, N, E, X, Y string }
+	if err := json.Unmarshal(raw, &k); err != nil {
 		return jwkset.JWK{}, err
 	}
-	key.X5C, key.X5T, key.X5TS256, key.X5U = nil, "", "", ""
-	if key.ALG == "SHA256withRSA" { // older versions of UAA
-		key.ALG = jwkset.AlgRS256
+	switch k.ALG {
+	case "SHA256withRSA": // older versions of UAA
+		k.ALG = "RS256"
+	case k.KTY: // it names no algorithm
+		k.ALG = ""
 	}
-	return jwkset.NewJWKFromMarshal(key, jwkset.JWKMarshalOptions{Private: true}, jwkset.JWKValidateOptions{})
+	key := jwkset.JWKMarshal{KTY: jwkset.KTY(k.KTY), KID: k.KID, ALG: jwkset.ALG(k.ALG), CRV: jwkset.CRV(k.CRV), N: k.N, E: k.E, X: k.X, Y: k.Y}
+	return jwkset.NewJWKFromMarshal(key, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
 }
 
 // discover returns the issuer's endpoints, and fetches them if they are not known.

@@ -13,6 +13,7 @@ import (
 	"math/big"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -116,6 +117,7 @@ func TestKeysAsIssuersWriteThem(t *testing.T) {
 	for _, more := range []string{
 		"", certificate, certificate + `, "x5t": "` + inHex + `"`, certificate + `, "x5t#S256": "` + inHex + `"`,
 		`, "x5u": "http://issuer.invalid/certificate"`, `, "alg": "RS256"`, `, "alg": "SHA256withRSA"`,
+		`, "alg": "RSA"`, `, "use": "signature"`, `, "key_ops": ["verify", "get"]`, `, "x5c": "AAAA"`,
 	} {
 		keys := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, s.set("1", more)) }))
 		defer keys.Close()
@@ -155,5 +157,24 @@ func TestKeysThatHaveMovedAreFound(t *testing.T) {
 	current.Store("new")
 	if first, second := s.login(i, "new"), s.login(i, "new"); second != nil {
 		t.Errorf("after the move: %v, and then %v", first, second)
+	}
+}
+
+// TestKeysMayShareAnID: an issuer lists a key once for each algorithm. A token needs an entry with its own.
+func TestKeysMayShareAnID(t *testing.T) {
+	s := newSigner(t)
+	for algorithms, admitted := range map[[2]string]bool{{"RSA-OAEP", "RS256"}: true, {"PS256", "RS256"}: true, {"RS256", "PS256"}: true, {"RSA-OAEP", "PS256"}: false} {
+		both := s.set("1", `, "alg": "`+algorithms[0]+`"`) + s.set("1", `, "alg": "`+algorithms[1]+`"`)
+		keys := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, strings.Replace(both, `]}{"keys": [`, ",", 1))
+		}))
+		defer keys.Close()
+		i, err := NewIssuer(IssuerConfig{Keys: keys.URL}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.login(i, "1"); (err == nil) != admitted {
+			t.Errorf("%v: %v", algorithms, err)
+		}
 	}
 }
