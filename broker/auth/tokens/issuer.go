@@ -289,21 +289,23 @@ func (i *Issuer) discover(ctx context.Context) (*endpoints, error) {
 	if i.found != nil {
 		return i.found, nil
 	}
-	at := i.About()
 	var e endpoints
-	if err := i.ask(ctx, at, nil, &e); err != nil {
+	if err := i.ask(ctx, i.About(), nil, &e); err != nil {
 		return nil, err
 	}
-	for _, address := range []string{e.Keys, e.Introspection} {
-		if u, err := url.Parse(address); address != "" && (err != nil || u.Scheme != "https") {
-			return nil, fmt.Errorf("%s names an address that is not secure: %q", redact.URLs(at), address)
-		}
-	}
-	if e.Keys == "" {
-		return nil, fmt.Errorf("%s does not say where the keys are (jwks_uri)", redact.URLs(at))
+	if err := i.checkEndpoint("jwks_uri", e.Keys); err != nil {
+		return nil, err
 	}
 	i.found = &e
 	return i.found, nil
+}
+
+// checkEndpoint rejects a field of the discovery document that is missing or not secure.
+func (i *Issuer) checkEndpoint(field, address string) error {
+	if u, err := url.Parse(address); err != nil || u.Scheme != "https" {
+		return fmt.Errorf("%s has %q for %s, which is no https address: correct the issuer, or set %[3]s in auth_oauth2", redact.URLs(i.About()), address, field)
+	}
+	return nil
 }
 
 // introspect returns the claims of an opaque token (RFC 7662).
@@ -320,8 +322,9 @@ func (i *Issuer) introspect(ctx context.Context, token string) (jwt.MapClaims, e
 		if err != nil {
 			return nil, err
 		}
-		if at = e.Introspection; at == "" {
-			return nil, errors.New("the issuer does not say where it tells about tokens (introspection_endpoint)")
+		at = e.Introspection
+		if err := i.checkEndpoint("introspection_endpoint", at); err != nil {
+			return nil, err
 		}
 	}
 	claims := jwt.MapClaims{}

@@ -178,3 +178,33 @@ func TestKeysMayShareAnID(t *testing.T) {
 		}
 	}
 }
+
+// TestAnInsecureEndpointFailsOnlyWhatNeedsIt, and is sent nothing.
+func TestAnInsecureEndpointFailsOnlyWhatNeedsIt(t *testing.T) {
+	s := newSigner(t)
+	plain := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s without TLS", r.Method) }))
+	defer plain.Close()
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/redirected" {
+			http.Redirect(w, r, plain.URL, http.StatusFound)
+		}
+		_, _ = io.WriteString(w, map[string]string{
+			"/keys":  s.set("1", ""),
+			"/mixed": `{"jwks_uri": "https://` + r.Host + `/keys", "introspection_endpoint": "` + plain.URL + `"}`,
+			"/plain": `{"jwks_uri": "` + plain.URL + `"}`,
+		}[r.URL.Path])
+	}))
+	defer server.Close()
+	for document, admitted := range map[string]bool{"mixed": true, "plain": false, "redirected": false} {
+		i, err := NewIssuer(IssuerConfig{URL: server.URL, Discovery: document, Transport: server.Client().Transport}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.login(i, "1"); (err == nil) != admitted {
+			t.Errorf("%s: a signed token: %v", document, err)
+		}
+		if _, err := i.introspect(t.Context(), "opaque"); err == nil {
+			t.Errorf("%s: an opaque token is taken", document)
+		}
+	}
+}
