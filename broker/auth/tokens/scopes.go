@@ -81,6 +81,9 @@ func (s *Server) scopesAt(value any, path []string) (scopes []string) {
 			for _, one := range v {
 				scopes = append(scopes, s.scopesAt(one, path)...)
 			}
+			if len(path) == 1 { // only here does RabbitMQ split the strings of a list
+				return strings.Fields(strings.Join(scopes, " "))
+			}
 		}
 		return scopes
 	}

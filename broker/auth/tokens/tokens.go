@@ -156,7 +156,7 @@ func numberOf(claims jwt.MapClaims, name string) (seconds int64, given bool, err
 	}
 	f, isNumber := value.(float64)
 	if !isNumber || math.IsNaN(f) || f < 0 || f > timeMax {
-		return 0, true, auth.Refused("the token has a " + name + " that is no time")
+		return 0, true, auth.Refused("the token's " + name + " is no time: its issuer has to write a number of seconds since 1970")
 	}
 	return int64(f), true, nil
 }
@@ -195,16 +195,14 @@ func (t *Tokens) introspect(ctx context.Context, token string) (*Server, jwt.Map
 	return nil, nil, refusal
 }
 
-// textsOf returns the words of a string, or the strings of a list.
+// textsOf returns the words of a string, or the strings of a list and of the lists in it.
 func textsOf(value any) (texts []string) {
 	switch v := value.(type) {
 	case string:
 		return strings.Fields(v)
 	case []any:
 		for _, one := range v {
-			if text, isText := one.(string); isText {
-				texts = append(texts, text)
-			}
+			texts = append(texts, listOf(one)...)
 		}
 	}
 	return texts

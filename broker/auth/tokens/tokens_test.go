@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -205,6 +206,23 @@ func TestAnInsecureEndpointFailsOnlyWhatNeedsIt(t *testing.T) {
 		}
 		if _, err := i.introspect(t.Context(), "opaque"); err == nil {
 			t.Errorf("%s: an opaque token is taken", document)
+		}
+	}
+}
+
+// TestScopesInLists are flattened and split where RabbitMQ does it, and nowhere else.
+func TestScopesInLists(t *testing.T) {
+	for text, tags := range map[string]string{
+		`{"roles": [["tag:a"], "tag:b"]}`:                                   "a,b",
+		`{"roles": ["tag:a", "not tag:b"]}`:                                 "a",
+		`{"authorization": {"permissions": [{"scopes": ["tag:a tag:b"]}]}}`: "a,b",
+	} {
+		var claims jwt.MapClaims
+		if err := json.Unmarshal([]byte(text), &claims); err != nil {
+			t.Fatal(err)
+		}
+		if g, err := (&Server{MoreScopes: []string{"roles"}}).grants(claims); err != nil || strings.Join(g.tags, ",") != tags {
+			t.Errorf("%s: %+v, %v", text, g, err)
 		}
 	}
 }
