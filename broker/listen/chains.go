@@ -7,18 +7,27 @@ import (
 	"encoding/pem"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // authorities are the certificates of the CA file: roots, and often intermediates too.
 type authorities []*x509.Certificate
 
-func parseAuthorities(text []byte) (known authorities) {
+// parseAuthorities puts roots first and expired certificates last: of several with the same name and key, above takes the first.
+func parseAuthorities(text []byte) authorities {
+	var roots, others, expired authorities
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			known = append(known, c)
+		switch c, err := x509.ParseCertificate(block.Bytes); {
+		case err != nil:
+		case time.Now().After(c.NotAfter):
+			expired = append(expired, c)
+		case isRoot(c):
+			roots = append(roots, c)
+		default:
+			others = append(others, c)
 		}
 	}
-	return known
+	return slices.Concat(roots, others, expired)
 }
 
 func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
@@ -53,16 +62,16 @@ func (known authorities) complete(own []tls.Certificate) {
 }
 
 // checkChains rejects a client that has no certificate chain that is short enough and not revoked. A verified chain ends at any certificate
-// of the CA file, but an intermediate in that file can be revoked too.
+// of the CA file, but an intermediate in that file counts too, and can be revoked.
 func (i Identity) checkChains(state tls.ConnectionState, known authorities) error {
 	var err error
 	for _, chain := range state.VerifiedChains {
-		err = nil
+		chain, err = slices.Concat(chain, known.above(chain[len(chain)-1])), nil
 		switch between := len(chain) - 2; {
 		case i.Depth != nil && between > *i.Depth:
-			err = fmt.Errorf("there are %d certificates between the client's and its authority's, %d are allowed", between, *i.Depth)
+			err = fmt.Errorf("there are %d certificates between the client's and its root's, and the setting depth allows %d", between, *i.Depth)
 		case i.Revoked != nil:
-			err = i.Revoked(slices.Concat(chain, known.above(chain[len(chain)-1])))
+			err = i.Revoked(chain)
 		}
 		if err == nil {
 			return nil

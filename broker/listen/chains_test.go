@@ -1,9 +1,11 @@
 package listen
 
 import (
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/pem"
 	"errors"
 	"math/big"
 	"os"
@@ -73,5 +75,43 @@ func TestTheExpiryIsThatOfAnyCertificate(t *testing.T) {
 		if end := certificates(t, identity).Expiry(); !end.Equal(brief.NotAfter) {
 			t.Errorf("one in %s ends at %v, and the expiry is %v", where, brief.NotAfter, end)
 		}
+	}
+}
+
+// reissue signs the name and key of another authority again, until end.
+func (a *authority) reissue(file string, of *authority, end time.Time) {
+	a.t.Helper()
+	template := *of.cert
+	template.NotAfter = end
+	der, err := x509.CreateCertificate(rand.Reader, &template, a.cert, of.key.Public(), a.key)
+	a.must(err)
+	a.must(os.WriteFile(a.file(file), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
+}
+
+// TestIntermediatesInTheFileOfAuthoritiesCountForTheDepth, up to the nearest root.
+func TestIntermediatesInTheFileOfAuthoritiesCountForTheDepth(t *testing.T) {
+	root, former := newAuthority(t), &authority{t: t}
+	former.dir = root.dir
+	former.intermediate("former", 1).reissue("cross.pem", root, root.cert.NotAfter)
+	mine, err := root.intermediate("upper", 10).intermediate("lower", 11).pair("client", "client.test", 3).Load("")
+	root.must(err)
+	identity := Identity{Pair: root.pair("server", "server.test", 2), Authorities: root.bundle("lower.pem", "upper.pem", "cross.pem", "former.pem", "ca.pem"), Verify: true}
+	for depth := range 3 {
+		identity.Depth = &depth
+		if err := certificates(t, identity).Admits([]*x509.Certificate{mine.Leaf}); (err == nil) != (depth == 2) {
+			t.Errorf("depth %d: %v", depth, err)
+		}
+	}
+}
+
+// TestARenewedIntermediateIsShown, though the expired one is still before it in the file of authorities.
+func TestARenewedIntermediateIsShown(t *testing.T) {
+	root := newAuthority(t)
+	renewed := root.intermediate("renewed", 10)
+	root.reissue("expired.pem", renewed, time.Now().Add(-time.Second))
+	loaded, err := LoadCertificates(Identity{Pair: renewed.pair("server", "server.test", 2), Authorities: root.bundle("ca.pem", "expired.pem", "renewed.pem")}, nil)
+	root.must(err)
+	if answer, _ := ask(t, echo(t, Spec{TLS: loaded}), "", root.client("server.test")); answer == "" {
+		t.Error("the client refuses the chain")
 	}
 }
