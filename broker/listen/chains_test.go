@@ -10,6 +10,7 @@ import (
 	"math/big"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -114,4 +115,44 @@ func TestARenewedIntermediateIsShown(t *testing.T) {
 	if answer, _ := ask(t, echo(t, Spec{TLS: loaded}), "", root.client("server.test")); answer == "" {
 		t.Error("the client refuses the chain")
 	}
+}
+
+// TestARefusedCertificateIsNamed with what to do about it, also beside a trust store.
+func TestARefusedCertificateIsNamed(t *testing.T) {
+	root, stranger := newAuthority(t), newAuthority(t)
+	name, end := pkix.Name{CommonName: "app"}, root.cert.NotAfter
+	root.sign(&x509.Certificate{Subject: name, NotAfter: end, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}, "app")
+	stranger.sign(&x509.Certificate{Subject: name, NotAfter: end}, "app")
+	for _, trusts := range []func(*x509.Certificate) bool{nil, func(*x509.Certificate) bool { return false }} {
+		l, err := Open(t.Context(), Spec{Address: "127.0.0.1:0", TLS: certificates(t, Identity{Pair: root.pair("server", "server.test", 2), Authorities: root.file("ca.pem"), Verify: true, Trusts: trusts})})
+		root.must(err)
+		defer l.Close()
+		for want, by := range map[string]*authority{"clientAuth": root, "cacertfile": stranger} {
+			mine, err := Pair{by.file("app.pem"), by.file("app.key")}.Load("")
+			root.must(err)
+			config := root.client("server.test")
+			config.Certificates = []tls.Certificate{mine}
+			if err := refusal(t, l, config); err == nil || !strings.Contains(err.Error(), `"CN=app" from "CN=authority"`) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s, with a trust store %v: %v", want, trusts != nil, err)
+			}
+		}
+	}
+}
+
+// refusal returns the listener's error for a client's handshake.
+func refusal(t *testing.T, l *Listener, config *tls.Config) error {
+	t.Helper()
+	go func() {
+		if conn, err := (&tls.Dialer{Config: config}).DialContext(t.Context(), "tcp", l.Addr().String()); err == nil {
+			_, _ = conn.Read(make([]byte, 1))
+			_ = conn.Close()
+		}
+	}()
+	conn, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_, err = l.Prepare(t.Context(), conn)
+	return err
 }

@@ -1,6 +1,8 @@
 package listen
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -33,4 +35,20 @@ func remedy(err error, setting string) string {
 		return "choose an address of this machine with " + setting
 	}
 	return "choose another address with " + setting
+}
+
+// explainCertificate adds to a handshake's error which certificate was refused, and what to do. The names are the client's, so they are cut.
+func explainCertificate(err error) error {
+	refused, is := errors.AsType[*tls.CertificateVerificationError](err)
+	if !is {
+		return err
+	}
+	advice := ""
+	if invalid, is := errors.AsType[x509.CertificateInvalidError](err); is && invalid.Reason == x509.IncompatibleUsage {
+		advice = "; an extendedKeyUsage in it or in its authorities has to include clientAuth"
+	} else if errors.As(err, new(x509.UnknownAuthorityError)) {
+		advice = "; it needs a chain to an authority in cacertfile that has CA:TRUE, signed with SHA-256 or better"
+	}
+	shown := refused.UnverifiedCertificates[0]
+	return fmt.Errorf("the certificate of %.200q from %.200q is refused: %w%s", shown.Subject, shown.Issuer, refused.Err, advice)
 }

@@ -179,7 +179,7 @@ func (l *Listener) prepare(ctx context.Context, conn net.Conn) (net.Conn, error)
 	if l.tls != nil {
 		secure, err := l.serverHandshake(ctx, ready)
 		if err != nil {
-			return nil, fmt.Errorf("TLS handshake: %w", err)
+			return nil, fmt.Errorf("TLS handshake: %w", explainCertificate(err))
 		}
 		ready = l.spec.TLS.vouch(secure)
 	}

@@ -39,7 +39,7 @@ func (c *Certificates) admit(state tls.ConnectionState, check func(tls.Connectio
 		return nil // if a certificate is required, the handshake has already failed
 	}
 	if state.VerifiedChains, err = c.chains(state.PeerCertificates); err != nil {
-		return err
+		return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 	}
 	return check(state)
 }
