@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/youmark/pkcs8"
 
@@ -50,7 +51,9 @@ func openBlock(block *pem.Block, password string) (*pem.Block, error) {
 		return &pem.Block{Type: block.Type, Bytes: der}, nil
 	}
 	key, _, err := pkcs8.ParsePrivateKey(block.Bytes, []byte(password))
-	if err != nil {
+	if err != nil && strings.Contains(err.Error(), "supported") { // the library's errors have no types
+		return nil, fmt.Errorf("the private key's encryption is not supported (%w): convert it with openssl pkcs8 -topk8 -v2 aes256", err)
+	} else if err != nil {
 		return nil, fmt.Errorf("%w (%w)", errPassword, err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)

@@ -79,7 +79,7 @@ func Authorities(file string) (*x509.CertPool, error) {
 func Pool(file string, text []byte) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s holds no certificate", file)
+		return nil, fmt.Errorf("%s holds no certificate that can be used%s", file, advice(text))
 	}
 	return pool, nil
 }
@@ -103,9 +103,23 @@ func Pair(certFile, keyFile string, open func([]byte) ([]byte, error)) (tls.Cert
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
-		return pair, fmt.Errorf("%s and %s: %w", certFile, keyFile, err)
+		return pair, fmt.Errorf("%s and %s: %w%s", certFile, keyFile, err, advice(cert))
 	}
 	return pair, nil
+}
+
+// advice returns what to add to the error for a file of certificates, judging by its first one; "" if that is usable.
+func advice(text []byte) string {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != "CERTIFICATE" {
+			continue
+		}
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.PublicKey != nil {
+			return ""
+		}
+		return "; a certificate has to be well-formed, with a key of RSA (not RSA-PSS), Ed25519, or the named curve P-256, P-384 or P-521"
+	}
+	return "; no line is -----BEGIN CERTIFICATE-----: convert other formats with openssl x509, pkcs7 or pkcs12"
 }
 
 // Sum returns a hash of the files' content. Size and time do not reveal every change, for example in an image or after cp -p.
