@@ -114,7 +114,11 @@ func (c *Checker) isRevoked(certificate, issuer *x509.Certificate) (bool, error)
 	lists, err := c.find(certificate)
 	found, formerly := false, false
 	for _, list := range lists {
-		if !bytes.Equal(list.RawIssuer, issuer.RawSubject) || list.CheckSignatureFrom(issuer) != nil {
+		if !bytes.Equal(list.RawIssuer, issuer.RawSubject) {
+			continue
+		}
+		if unsigned := list.CheckSignatureFrom(issuer); unsigned != nil {
+			err = errors.Join(err, fmt.Errorf("a list counts only if the issuer has signed it, and has the key usage cRLSign: %w", unsigned))
 			continue
 		}
 		listed := slices.ContainsFunc(list.RevokedCertificateEntries, func(entry x509.RevocationListEntry) bool {

@@ -230,3 +230,14 @@ func TestAServerThatHangsHoldsUpLoginsOnce(t *testing.T) {
 		}
 	})
 }
+
+// TestAListOfAnIssuerThatMayNotSignLists does not count, and the error tells it from a missing one.
+func TestAListOfAnIssuerThatMayNotSignLists(t *testing.T) {
+	i := newIssuer(t)
+	i.write(i.list(time.Hour))
+	i.certificate.KeyUsage = x509.KeyUsageCertSign
+	err := (&Checker{Directories: []string{i.dir}}).Check([]*x509.Certificate{{SerialNumber: big.NewInt(good)}, i.certificate})
+	if err == nil || !strings.Contains(err.Error(), "cRLSign") {
+		t.Error(err)
+	}
+}
