@@ -3,6 +3,8 @@ package sealing
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/topology"
@@ -42,5 +44,45 @@ func TestAWrongAnswerChangesNoKeys(t *testing.T) {
 		if key, err := NewKey(ctx, s, "v", has); err == nil {
 			t.Errorf("%T: the vhost gets %v", s, key)
 		}
+	}
+}
+
+// failingWrap wraps nothing.
+type failingWrap struct{ Service }
+
+func (failingWrap) Wrap(context.Context, string, string, []byte) (wrapped, by string, err error) {
+	return "", "", ErrLost
+}
+
+// TestAFirstKeyThatIsNotWrappedIsAnError: unlike later ones, it is not unwrapped for a check.
+func TestAFirstKeyThatIsNotWrappedIsAnError(t *testing.T) {
+	empty := &engine{Server: httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("{}")) }))}
+	defer empty.Close()
+	for _, s := range []Service{nil, failingWrap{}, empty.service(0)} {
+		if key, err := NewKey(t.Context(), s, "v", nil); err == nil {
+			t.Errorf("%T: the vhost gets %v", s, key)
+		}
+	}
+}
+
+func TestAWrappedKeyThatIsCutAnywhereIsDamaged(t *testing.T) {
+	master := masterOf(t, 1)
+	key := keyOf(t, master, "v")
+	for n := range len(key.Wrapped) {
+		if _, err := master.Unwrap(t.Context(), "v", key.Wrapped[:n], key.By); !errors.Is(err, ErrChanged) {
+			t.Errorf("%d characters: %v", n, err)
+		}
+	}
+}
+
+// TestAnOpenVHostStaysOpen when its key is wrapped anew with a master key that this node lacks.
+func TestAnOpenVHostStaysOpen(t *testing.T) {
+	v, keys := opened(t, masterOf(t, 1), "v")
+	renewed, err := Rewrap(t.Context(), masterOf(t, 2, 1), "v", keys)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := v.open(t.Context(), masterOf(t, 1), renewed); err != nil || v.has(renewed) {
+		t.Errorf("%v; it claims to have the new key: %v", err, v.has(renewed))
 	}
 }
