@@ -205,7 +205,7 @@ func (m *member) nextConfChange() (kind raftpb.ConfChangeType, node uint64, due 
 			m.handOver(m.serving(m.wantVoters))
 			return 0, 0, false
 		}
-		return raftpb.ConfChangeRemoveNode, id, true
+		return raftpb.ConfChangeRemoveNode, id, len(conf.Voters) > 2 || m.mayBeOnlyCopy()
 	}
 	return 0, 0, false
 }

@@ -65,6 +65,8 @@ type member struct {
 	changeTold    bool              // another member led when the newest membership change was applied
 	dismissed     bool              // other members report that this node was removed
 	staleCopy     bool              // it lacks entries that it has acknowledged
+	searching     bool              // searchCopy runs
+	intactUntil   uint64            // tick: see intactTicks
 	fullUntil     uint64            // tick until which entries are dropped for lack of disk space; 0: none were
 	heard         map[uint64]uint64 // by node: tick of its last message
 	serves        map[uint64]bool   // by node: its heartbeat response showed it as ready, see worker.starting

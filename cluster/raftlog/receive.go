@@ -205,7 +205,7 @@ func (m *member) placeSnapshot(b *pebble.Batch, snapshot *raftpb.Snapshot) *inco
 	m.entries.PlaceTo(b, &in.head)
 	m.log.replace(m.entries, &in.head, snapshot.GetMetadata().GetConfState())
 	m.time.catchUp(in.head.Time)
-	m.changed = true
+	m.changed, m.intactUntil = true, m.worker.ticks+intactTicks
 	m.logger.Info().Uint64("index", in.head.Index).Msg("a snapshot from another member replaces the log")
 	return in
 }

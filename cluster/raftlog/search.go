@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"io"
+	"time"
 
 	"github.com/warrenmq/warren/store/entries"
 )
@@ -29,6 +30,40 @@ func (h *Host) Search(groups []uint64, done func()) {
 			m.damaged(err)
 		}
 		done()
+	})
+}
+
+// intactTicks is for how long a copy counts as intact after it was received or searched.
+const intactTicks = uint64(time.Minute / tickEvery)
+
+// mayBeOnlyCopy reports whether the copy is known to be intact, and has it searched if not. That no damage is known is not enough:
+// a follower reads little, and a restart forgets what it has met. owner: worker
+func (m *member) mayBeOnlyCopy() bool {
+	if m.worker.ticks < m.intactUntil {
+		return !m.unfit()
+	}
+	if !m.searching {
+		m.searching = true
+		m.host.soon(0, m.searchCopy)
+	}
+	return false
+}
+
+// searchCopy is the search of mayBeOnlyCopy. One that fails is repeated after a pause, unless it has found damage.
+func (m *member) searchCopy() {
+	err := m.host.beginReceiving(m.group) // no snapshot replaces the copy meanwhile, and Close waits
+	if err == nil {
+		defer m.host.endReceiving(m.group)
+		err = m.host.search(m.group)
+	}
+	m.damaged(err)
+	m.worker.call(func() {
+		if m.searching = false; err == nil {
+			m.intactUntil = m.worker.ticks + intactTicks
+			return
+		}
+		m.awaiting = m.worker.ticks + awaitTicks
+		m.logger.Warn().Err(err).Msg("this node's copy of the group cannot be read, so the other one is kept")
 	})
 }
 

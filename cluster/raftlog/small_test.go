@@ -6,6 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/warrenmq/warren/store/keys"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -17,7 +20,7 @@ type smallGroup struct {
 
 func beginSmall(t *testing.T) *smallGroup {
 	seeded(t, 1)
-	p := &play{t: t, stage: newStage(Options{}, newHistory())}
+	p := &play{t: t, stage: newStage(Options{}, newHistory()), random: rand.New(rand.NewPCG(1, 1))}
 	s := &smallGroup{p, p.stage.add(1, []uint64{1}), p.stage.add(2, nil)}
 	p.stage.add(3, nil)
 	must(t, p.each(p.stage.ids(), (*actor).start))
@@ -93,7 +96,7 @@ func (s *smallGroup) replace() {
 	if !free {
 		s.t.Fatalf("the copy is not released:\n%s", s.status())
 	}
-	must(s.t, s.second.empty(rand.New(rand.NewPCG(1, 1))))
+	must(s.t, s.second.empty(s.random))
 	s.cut([]uint64{2}, false)
 	must(s.t, s.run(int(leavesTicks)))
 }
@@ -166,5 +169,39 @@ func TestAnOnlyCopyMovesToASlowDisk(t *testing.T) {
 	s.reach(2)
 	if disks.pass(10 * electionTicks); !s.second.member.votesAlone() {
 		t.Error(s.status())
+	}
+}
+
+// rot damages a message that a snapshot covers, so that no start reads it.
+func (s *smallGroup) rot(a *actor) {
+	s.write(1, 2000)
+	s.write(1, 1)
+	must(s.t, s.run(2*heartbeatTicks))
+	a.member.applier.do(a.member.applier.snapshotWanted)
+	must(s.t, s.run(1))
+	key := keys.Generation{Group: theGroup, Number: a.member.entries.Generation()}.Entry(nil, a.member.log.last-1)
+	must(s.t, a.store.DB.Set(key, []byte("?"), pebble.Sync))
+}
+
+// TestACopyIsReadBeforeItIsTheOnlyOne: its node may have forgotten damage, or never have met it.
+func TestACopyIsReadBeforeItIsTheOnlyOne(t *testing.T) {
+	for name, pass := range map[string]func(*smallGroup){
+		"a restart": func(s *smallGroup) { s.restart(s.second) },
+		"time":      func(s *smallGroup) { s.second.member.worker.ticks += intactTicks },
+	} {
+		for _, rots := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", damage ", rots), func(t *testing.T) {
+				s := beginSmall(t)
+				if s.pair(); rots {
+					s.rot(s.second)
+				}
+				pass(s)
+				if s.reach(2); rots {
+					s.wantLed(s.first, 1, 2)
+				} else {
+					s.wantLed(s.second, 2)
+				}
+			})
+		}
 	}
 }
