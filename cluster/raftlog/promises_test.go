@@ -107,6 +107,21 @@ func TestOnlyACurrentLeaderReleases(t *testing.T) {
 	check(2, 2, "true")
 }
 
+// TestADismissalOfAnEarlierTermIsIgnored: the member may have been added again since, and would drop a copy that counts.
+func TestADismissalOfAnEarlierTermIsIgnored(t *testing.T) {
+	p := staged(t, Options{})
+	a := p.stage.actors[3]
+	p.restart(a) // so that it knows no leader
+	now := a.member.log.hard.Term
+	for _, term := range []uint64{now - 1, now} {
+		a.host.Receive(2, encoded(&raftpb.Message{Type: msgNoMember.Enum(), From: new(uint64(2)), To: &a.id, Term: &term}))
+		must(t, p.stage.settle())
+		if left := a.host.Left(theGroup); left != (term == now) {
+			t.Errorf("in term %d, dismissed for term %d: left is %v", now, term, left)
+		}
+	}
+}
+
 // TestAKeptCopyForgetsMembersThatOnlyItsLogNames: they were added after its snapshot.
 func TestAKeptCopyForgetsMembersThatOnlyItsLogNames(t *testing.T) {
 	p := staged(t, Options{})
