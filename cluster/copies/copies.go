@@ -283,7 +283,7 @@ func (l *Layout) Of(id uint64) Place { return l.places[id] }
 // Holds reports whether a node is to have a copy of a group.
 func (l *Layout) Holds(id, node uint64) bool { return slices.Contains(l.places[id].Members, node) }
 
-// replaceable reports whether a group may be able to release its copy on a node: two others remain, or the node may have no vote yet.
+// replaceable reports whether a group may be able to release its copy on a node: two others remain, or it is the target of a move.
 func (l *Layout) replaceable(id, node uint64) bool {
 	of := l.places[id]
 	return len(of.Members) >= 3 || of.From != 0 && of.From != node

@@ -15,7 +15,7 @@ func (p *play) write(id uint64, size int) {
 	must(p.t, p.stage.actors[id].propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: p.seq}, Data: fmt.Append(make([]byte, size), p.seq)}))
 }
 
-// TestAGroupMovesToADiskThatWasFull for a moment. Voters of so small a group are never replaced, so the new one must not be given up.
+// TestAGroupMovesToADiskThatWasFull for a moment. Voters of so small a group are not always replaced, so the new one must not be given up.
 func TestAGroupMovesToADiskThatWasFull(t *testing.T) {
 	seeded(t, 1)
 	p := &play{t: t, stage: newStage(Options{}, newHistory())}

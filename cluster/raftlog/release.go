@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -44,6 +45,11 @@ func (m *member) release(node uint64, closed bool) bool {
 		return false
 	case !there, closed && pr.IsLearner && pr.Match == 0: // it has acknowledged nothing since it became a learner
 		return true
+	case !closed && !pr.IsLearner && len(m.log.conf.Voters) == 2 && slices.Equal(m.wantVoters, []uint64{node}):
+		// The target of an only copy's move is removed while it is open, since that takes its vote.
+		if m.awaiting > m.worker.ticks || !m.mayBeOnlyCopy() {
+			return false
+		}
 	case !pr.IsLearner && !m.goesOnWithout(node, known):
 		return false
 	case !closed && !pr.IsLearner && m.worker.ticks < m.since+excusedTicks: // the previous leader may have released another member

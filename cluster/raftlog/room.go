@@ -80,7 +80,7 @@ func (i *intake) admit(now, size, spare uint64) bool {
 	return true
 }
 
-// giveUpForRoom has the copy replaced. In a group of fewer than three no voter is, and it would count as damaged until a restart. owner: worker
+// giveUpForRoom has the copy replaced. In a group of fewer than three a voter may not be, and would count as damaged until a restart. owner: worker
 func (m *member) giveUpForRoom() {
 	if cmp.Or(len(m.wantVoters), len(m.log.conf.Voters)) < 3 {
 		return

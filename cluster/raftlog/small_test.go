@@ -101,6 +101,35 @@ func (s *smallGroup) replace() {
 	must(s.t, s.run(int(leavesTicks)))
 }
 
+// mayClose asks for the release of node 2 while its copy is open.
+func (s *smallGroup) mayClose() (free bool) {
+	for i := 0; i < electionTicks && !free; i++ {
+		s.first.host.Release(theGroup, 2, 0, false, func(said bool) { free = said })
+		must(s.t, s.run(1))
+	}
+	return free
+}
+
+func (s *smallGroup) replaceVoter() {
+	if !s.mayClose() {
+		s.t.Fatalf("the copy may not close:\n%s", s.status())
+	}
+	s.replace()
+}
+
+// TestADamagedVoterOfTwoStays if the group is to keep both, or the other copy is damaged too.
+func TestADamagedVoterOfTwoStays(t *testing.T) {
+	s := beginSmall(t)
+	s.pair()
+	if s.damage(); s.mayClose() {
+		t.Fatalf("the group is to keep both:\n%s", s.status())
+	}
+	s.rot(s.first)
+	if s.reach(2); s.mayClose() {
+		t.Errorf("both are damaged:\n%s", s.status())
+	}
+}
+
 // TestAnOnlyCopyWaitsForItsNewMember: the old one keeps leading while the new one cannot, and the move ends when it can.
 func TestAnOnlyCopyWaitsForItsNewMember(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -110,7 +139,7 @@ func TestAnOnlyCopyWaitsForItsNewMember(t *testing.T) {
 		"a damaged learner":          {(*smallGroup).learn, (*smallGroup).damage, (*smallGroup).replace, []uint64{1}},
 		"a learner stuck in a read":  {(*smallGroup).learn, (*smallGroup).toggleRead, (*smallGroup).toggleRead, []uint64{1}},
 		"a learner whose disk hangs": {(*smallGroup).learn, (*smallGroup).toggleDisk, (*smallGroup).toggleDisk, []uint64{1}},
-		"a damaged voter":            {(*smallGroup).pair, (*smallGroup).damage, nil, []uint64{1, 2}},
+		"a damaged voter":            {(*smallGroup).pair, (*smallGroup).damage, (*smallGroup).replaceVoter, []uint64{1, 2}},
 		"a voter stuck in a read":    {(*smallGroup).pair, (*smallGroup).toggleRead, (*smallGroup).toggleRead, []uint64{1, 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -119,11 +148,9 @@ func TestAnOnlyCopyWaitsForItsNewMember(t *testing.T) {
 			c.fault(s)
 			s.reach(2)
 			s.wantLed(s.first, c.voters...)
-			if c.mend != nil {
-				c.mend(s)
-				s.reach(2)
-				s.wantLed(s.second, 2)
-			}
+			c.mend(s)
+			s.reach(2)
+			s.wantLed(s.second, 2)
 		})
 	}
 }
