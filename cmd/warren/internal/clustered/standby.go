@@ -54,11 +54,19 @@ func inTime(ctx context.Context, ask func(context.Context) error) bool {
 // findMember returns the URL of a member that answers while the node's own does not, or "". The latter is checked again, since after an
 // election all members answer.
 func (n *Node) findMember(ctx context.Context) string {
-	for _, url := range n.etcd.Others() {
+	url := n.nextMember(ctx, n.etcd.Others())
+	if url == "" || inTime(ctx, n.etcd.Follows) {
+		return ""
+	}
+	return url
+}
+
+// nextMember returns the next of urls that answers, or "". The standby that has failed comes last: over a link that loses large packets,
+// it answers on every new connection.
+func (n *Node) nextMember(ctx context.Context, urls []string) string {
+	next := slices.Index(urls, n.standby()) + 1
+	for _, url := range slices.Concat(urls[next:], urls[:next]) {
 		if inTime(ctx, func(ctx context.Context) error { return n.reachAt(ctx, url) }) {
-			if inTime(ctx, n.etcd.Follows) {
-				return ""
-			}
 			return url
 		}
 	}

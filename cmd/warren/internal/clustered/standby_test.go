@@ -16,6 +16,19 @@ func TestAMemberOfAnotherClusterIsNoStandby(t *testing.T) {
 	}
 }
 
+// TestAStandbyThatHasFailedComesLast, although it answers on a new connection.
+func TestAStandbyThatHasFailedComesLast(t *testing.T) {
+	n := starting(t, startEtcd(t), "n1")
+	must(t, n.register(t.Context(), "ours"))
+	urls := []string{n.Endpoints[0] + "/a", n.Endpoints[0] + "/b"}
+	for _, want := range []string{urls[0], urls[1], urls[0]} {
+		if got := n.nextMember(t.Context(), urls); got != want {
+			t.Fatalf("%q follows %q, want %q", got, n.standby(), want)
+		}
+		n.useMember(want)
+	}
+}
+
 // TestEndpointsOfTwoEtcds are refused before anything is written.
 func TestEndpointsOfTwoEtcds(t *testing.T) {
 	ours := startEtcd(t)[0]
