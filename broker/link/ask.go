@@ -85,7 +85,7 @@ func (l *Links) LeaderOf(id uint64) uint64 {
 			return s.Leader
 		}
 	}
-	if node := l.claims.newest(id); node != 0 && !slices.Contains(l.Members(id), l.Node) {
+	if node := l.claims.newest(id); node != 0 && (l.Local(id) == nil || !slices.Contains(l.Members(id), l.Node)) {
 		return node
 	}
 	return l.Leader(id)

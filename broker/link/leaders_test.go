@@ -41,3 +41,14 @@ func TestALeaderThatIsToLeaveItsGroupIsFound(t *testing.T) {
 	s.publish(id, 1, 1)
 	s.until("a confirm", func() bool { return len(s.confirmed) == 1 && s.refused == 0 })
 }
+
+// TestATargetWithAClosedCopyKnowsItsLeader: it has to ask it for the release of that copy, and the placement names only itself.
+func TestATargetWithAClosedCopyKnowsItsLeader(t *testing.T) {
+	w := newWorld(t, func(e *Env) {
+		e.Members, e.Leader = func(uint64) []uint64 { return []uint64{4} }, func(uint64) uint64 { return 0 }
+	})
+	w.eventually("the announcement", func() bool { return w.links[4].claims.newest(1) == 1 })
+	if leader := w.links[4].LeaderOf(1); leader != 1 {
+		t.Errorf("node %d would be asked", leader)
+	}
+}
