@@ -293,7 +293,7 @@ func TestAClockThatIsAheadDropsNoHours(t *testing.T) {
 
 // TestNoEmptyBillBeforeTheUpgradeIsFinal: nothing is counted in format 2, and an empty list would say that nothing was used.
 func TestNoEmptyBillBeforeTheUpgradeIsFinal(t *testing.T) {
-	p := startPayer(t, func(c *broker.Config) { c.Upgrade = older{} })
+	p := startPayer(t, func(c *broker.Config) { c.Upgrade, c.Encryption.Always = older{}, false })
 	if status, body := p.ask("", ""); status != http.StatusBadRequest || !strings.Contains(body, "enable_feature_flag") {
 		t.Errorf("%d: %s", status, body)
 	}
