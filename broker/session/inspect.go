@@ -3,7 +3,6 @@ package session
 import (
 	"cmp"
 	"fmt"
-	"hash/maphash"
 	"slices"
 	"strconv"
 	"strings"
@@ -207,40 +206,4 @@ func (r *reader) senderKeys(headers protocol.RawTable, m *message.Message) (keys
 		}
 	}
 	return keys, nil
-}
-
-var headerSeed = maphash.MakeSeed()
-
-// mayHaveDuplicates reports whether two header names have the same hash.
-func mayHaveDuplicates(headers protocol.RawTable) bool {
-	hashes := make([]uint64, 0, 64)
-	for key := range headers.Each {
-		hashes = append(hashes, maphash.Bytes(headerSeed, key))
-	}
-	slices.Sort(hashes)
-	return len(slices.Compact(hashes)) < len(hashes)
-}
-
-// dropDuplicates keeps only the first header of each name.
-func dropDuplicates(headers protocol.RawTable) protocol.RawTable {
-	kept := protocol.RawTable{}
-	seen := map[string]bool{}
-	for key, value := range headers.Each {
-		if !seen[string(key)] {
-			seen[string(key)] = true
-			kept = protocol.AppendField(kept, string(key), value.Decode())
-		}
-	}
-	return kept
-}
-
-// without returns a copy of headers without the given names.
-func without(headers protocol.RawTable, names ...string) protocol.RawTable {
-	kept := protocol.RawTable{}
-	for key, value := range headers.Each {
-		if !slices.Contains(names, string(key)) {
-			kept = protocol.AppendField(kept, string(key), value.Decode())
-		}
-	}
-	return kept
 }

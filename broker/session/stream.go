@@ -88,20 +88,19 @@ func streamFilters(value protocol.RawValue) (hashes []uint32) {
 func streamed(props []byte, offset uint64, deadLetter bool) []byte {
 	p := protocol.Properties(props)
 	headers, _ := p.Headers()
-	kept := protocol.RawTable{}
+	kept := roomFor(headers)
 	for key, value := range headers.Each {
 		nested := value.Tag == 'F' || value.Tag == 'A' && string(key) != "CC"
 		switch {
 		case nested && (!bytes.HasPrefix(key, []byte("x-")) || string(key) == "x-death" && !deadLetter), string(key) == "x-stream-offset":
 		case value.Tag == 'x':
-			octets, _ := value.Bytes()
-			kept = protocol.AppendField(kept, string(key), string(octets))
+			kept = appendHeader(kept, key, protocol.RawValue{Tag: 'S', Data: value.Data})
 		default:
-			kept = protocol.AppendField(kept, string(key), value.Decode())
+			kept = appendHeader(kept, key, value)
 		}
 	}
 	kept = protocol.AppendField(kept, "x-stream-offset", int64(offset))
-	out := protocol.Properties(protocol.AppendWithHeaders(nil, p, kept))
+	out := protocol.Properties(protocol.AppendWithHeaders(make([]byte, 0, len(props)+addedHeaders), p, kept))
 	if _, ok := out.DeliveryMode(); !ok {
 		out = protocol.AppendWithDeliveryMode(nil, out, 1)
 	}

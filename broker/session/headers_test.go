@@ -3,6 +3,7 @@ package session
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/message"
@@ -26,6 +27,18 @@ func TestAnExpirationIsPassedOnAsAPlainNumber(t *testing.T) {
 		refusal := readExpiration(&m, []byte(text))
 		if got, _ := protocol.Properties(m.Props).Expiration(); refusal != nil || string(got) != want || fmt.Sprint(m.Expiration) != want {
 			t.Errorf("%s is passed on as %s, and expires after %d ms: %v", text, got, m.Expiration, refusal)
+		}
+	}
+}
+
+func TestOtherHeadersStayWhenOneIsRemoved(t *testing.T) {
+	headers := protocol.Table{
+		{Key: "", Value: ""}, {Key: strings.Repeat("k", 255), Value: strings.Repeat("\xff", 70000)}, {Key: "bytes", Value: []byte("b")},
+		{Key: "number", Value: int16(1)}, {Key: "list", Value: protocol.Array{"a"}},
+	}
+	for i, field := range headers {
+		if !slices.Equal(without(headers.Raw(), field.Key), slices.Concat(headers[:i], headers[i+1:]).Raw()) {
+			t.Errorf("removing header %d changes others", i)
 		}
 	}
 }
