@@ -21,9 +21,12 @@ type pair struct {
 }
 
 // inEachFormat runs a test with a Client that is attached, and a machine that has queue 1.
-func inEachFormat(t *testing.T, test func(p *pair)) {
+func inEachFormat(t *testing.T, test func(p *pair)) { inEachFormatAs(t, 1, test) }
+
+// inEachFormatAs is inEachFormat for a session with that node in its key.
+func inEachFormatAs(t *testing.T, node uint64, test func(p *pair)) {
 	for _, raise := range []queue.Raise{{Format: 2}, {Format: 3}} {
-		p := &pair{t: t, set: queue.NewSet(func(uint64, int64) {}), key: queue.SessionKey{Node: 1, Session: 100}}
+		p := &pair{t: t, set: queue.NewSet(func(uint64, int64) {}), key: queue.SessionKey{Node: node, Session: 100}}
 		p.client = NewClient(Options{Group: 7, Node: 1, Patience: 10e9, Backlog: 1 << 20})
 		p.own(&raise)
 		p.declare(1)
@@ -128,15 +131,15 @@ func TestALostConfirmOfABatchThatWaitsForAQueue(t *testing.T) {
 			p.hear(p.applyHandedIn())
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			inEachFormat(t, func(p *pair) {
-				p.propose(messages(1, 1, 2))
-				p.applyHandedIn()
-				p.attach()
-				then(p)
-				p.wantConfirmed(2)
-			})
-		})
+		test := func(p *pair) {
+			p.propose(messages(1, 1, 2))
+			p.applyHandedIn()
+			p.attach()
+			then(p)
+			p.wantConfirmed(2)
+		}
+		t.Run(name, func(t *testing.T) { inEachFormat(t, test) })
+		t.Run(name+", of a forwarder", func(t *testing.T) { inEachFormatAs(t, queue.Forwarders, test) })
 	}
 }
 

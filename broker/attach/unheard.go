@@ -17,6 +17,9 @@ type confirmKey struct {
 
 // noteUnheard records the messages of the batches up to last that the leader has applied without the session having received Applied.
 func (s *session) noteUnheard(last uint64) {
+	if n := len(s.pending); n > 0 && s.key.Node == queue.Forwarders { // the leader does not count its batches, and may have applied all
+		last = s.pending[n-1].batch.From.Seq
+	}
 	s.appliedAtAttach = last
 	for i := range s.pending {
 		p := &s.pending[i]
