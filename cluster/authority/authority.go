@@ -130,9 +130,8 @@ func (a *Authority) Fingerprint() [sha256.Size]byte { return sha256.Sum256(a.cer
 
 // sign makes a certificate for a node's key. It is valid as a server certificate for the names, and as a client certificate.
 func (a *Authority) sign(key any, names Names, now time.Time, life time.Duration) ([]byte, error) {
-	if c := a.certificate; now.Before(c.NotBefore) || now.After(c.NotAfter) {
-		return nil, fmt.Errorf("the clock says %s, and the authority holds from %s to %s",
-			now.UTC().Format(time.RFC3339), c.NotBefore.Format(time.RFC3339), c.NotAfter.Format(time.RFC3339))
+	if err := checkDates("the authority", a.certificate, now); err != nil {
+		return nil, err
 	}
 	serial, err := serialNumber()
 	if err != nil {

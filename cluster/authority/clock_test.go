@@ -1,6 +1,7 @@
 package authority
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -33,5 +34,29 @@ func TestACertificateOfAWrongClock(t *testing.T) {
 		} else if now.Before(p.Leaf.NotBefore) || now.After(p.Leaf.NotAfter) {
 			t.Errorf("%s: it holds from %v to %v", name, p.Leaf.NotBefore, p.Leaf.NotAfter)
 		}
+	}
+}
+
+// TestASignerWithAWrongClockReplacesNoCertificate: an embedded etcd shows whatever is in the file.
+func TestASignerWithAWrongClockReplacesNoCertificate(t *testing.T) {
+	s, d := newSigner(t), newDir(t)
+	if err := d.Join(t.Context(), s.token(t), s.address, here, s.time()); err != nil {
+		t.Fatal(err)
+	}
+	identity, err := Open(d.Files())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.pass(8 * time.Hour)
+	for what, err := range map[string]error{
+		"renewing": d.Renew(t.Context(), identity, s.address),
+		"joining":  newDir(t).Join(t.Context(), s.token(t), s.address, here, time.Now()),
+	} {
+		if err == nil || !strings.Contains(err.Error(), "check the clocks") {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	if !d.Holds(s.authority.Fingerprint(), here, time.Now()) {
+		t.Error("the valid certificate is gone")
 	}
 }

@@ -105,7 +105,7 @@ func (d Dir) join(ctx context.Context, t Token, address string, names Names, now
 			return err
 		},
 	}
-	return d.ask(ctx, address, config, names, &question{Number: t.number[:], Secret: t.secret[:]}, func() []byte { return ca }, shared)
+	return d.ask(ctx, address, config, names, now, &question{Number: t.number[:], Secret: t.secret[:]}, func() []byte { return ca }, shared)
 }
 
 // verify finds the token's authority in a chain, and checks that it has issued the first certificate.
@@ -131,7 +131,7 @@ func (d Dir) Renew(ctx context.Context, i *Identity, address string) error {
 	config := i.TLS()
 	config.NextProtos = []string{RenewProtocol}
 	names := Names{DNS: mine.Leaf.DNSNames, IP: mine.Leaf.IPAddresses}
-	return d.ask(ctx, address, config, names, &question{}, func() []byte { return mine.Certificate[1] }, nil)
+	return d.ask(ctx, address, config, names, time.Now(), &question{}, func() []byte { return mine.Certificate[1] }, nil)
 }
 
 // SignedAt reports whether the node at an address renews certificates. The trial certificate is discarded.
@@ -162,12 +162,12 @@ func (q *question) as(*tls.Conn) (*question, error) { return q, nil }
 
 // ask gets a key and its certificate, and stores both. shared, if any, is stored before joined.json: a node that has that file does not
 // ask again.
-func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names Names, q *question, ca func() []byte, shared []byte) error {
+func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names Names, now time.Time, q *question, ca func() []byte, shared []byte) error {
 	key, r, err := request(ctx, address, config, names, q)
 	if err != nil {
 		return err
 	}
-	if err := checkIssued(r.Certificate, ca(), key, names); err != nil {
+	if err := checkIssued(r.Certificate, ca(), key, names, now); err != nil {
 		return fmt.Errorf("%s answers with a certificate that is of no use: %w", address, err)
 	}
 	joining := d.joiningFile(sha256.Sum256(ca()))
@@ -188,8 +188,8 @@ func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names 
 	return os.RemoveAll(joining)
 }
 
-// checkIssued checks that a certificate is the one that was requested.
-func checkIssued(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
+// checkIssued checks that a certificate is the one that was requested, and is valid now.
+func checkIssued(signed, ca []byte, key *ecdsa.PrivateKey, names Names, now time.Time) error {
 	c, err := x509.ParseCertificate(signed)
 	if err != nil {
 		return err
@@ -203,6 +203,9 @@ func checkIssued(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
 	}
 	if !key.PublicKey.Equal(c.PublicKey) || !names.covered(c) {
 		return errors.New("it is for another key, or other names")
+	}
+	if err := checkDates("it", c, now); err != nil {
+		return fmt.Errorf("%w: check the clocks of both nodes", err)
 	}
 	return nil
 }
