@@ -60,3 +60,16 @@ func TestASignerWithAWrongClockReplacesNoCertificate(t *testing.T) {
 		t.Error("the valid certificate is gone")
 	}
 }
+
+// TestATokenOfAClockThatWasAhead does not last longer by all that the clock is set back.
+func TestATokenOfAClockThatWasAhead(t *testing.T) {
+	s := newSigner(t)
+	for ahead, admits := range map[time.Duration]bool{time.Minute: true, 365 * 24 * time.Hour: false} {
+		s.pass(ahead)
+		token := s.token(t)
+		s.pass(-ahead)
+		if err := newDir(t).Join(t.Context(), token, s.address, here, s.time()); (err == nil) != admits {
+			t.Errorf("%v ahead: %v", ahead, err)
+		}
+	}
+}

@@ -58,6 +58,12 @@ func ParseToken(text string) (t Token, err error) {
 type stored struct {
 	Hash string    `json:"sha256"` // of the secret
 	Ends time.Time `json:"ends"`
+	Made time.Time `json:"made"` // zero in a token of the first release
+}
+
+// valid reports whether the token admits nodes. One made by a clock that was far ahead does not: it would last that much longer.
+func (s stored) valid(now time.Time) bool {
+	return now.Before(s.Ends) && now.After(s.Made.Add(-clockSkew))
 }
 
 // ErrToken is returned for an invalid token. It does not reveal whether the token is unknown or its secret is wrong.
@@ -72,7 +78,7 @@ func (d Dir) NewToken(a *Authority, now time.Time, life time.Duration) (t Token,
 	rand.Read(t.number[:])
 	rand.Read(t.secret[:])
 	hash := sha256.Sum256(t.secret[:])
-	data, err := json.Marshal(stored{hex.EncodeToString(hash[:]), now.Add(life).UTC()})
+	data, err := json.Marshal(stored{hex.EncodeToString(hash[:]), now.Add(life).UTC(), now.UTC()})
 	if err != nil {
 		return t, err
 	}
@@ -106,7 +112,7 @@ func (d Dir) isSpent(file os.DirEntry, now time.Time) bool {
 		return err == nil && time.Since(info.ModTime()) > writeTime
 	}
 	s, err := d.stored(file.Name())
-	return err != nil || !now.Before(s.Ends)
+	return err != nil || !s.valid(now)
 }
 
 // Revoke revokes all issued tokens.
@@ -129,7 +135,7 @@ func (d Dir) checkToken(number [8]byte, secret []byte, now time.Time) error {
 	want, bad := hex.DecodeString(s.Hash)
 	hash := sha256.Sum256(secret)
 	same := subtle.ConstantTimeCompare(hash[:], want) == 1
-	if err != nil || bad != nil || !same || !now.Before(s.Ends) {
+	if err != nil || bad != nil || !same || !s.valid(now) {
 		return ErrToken
 	}
 	return nil
