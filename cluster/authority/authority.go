@@ -130,7 +130,7 @@ func (a *Authority) Fingerprint() [sha256.Size]byte { return sha256.Sum256(a.cer
 
 // sign makes a certificate for a node's key. It is valid as a server certificate for the names, and as a client certificate.
 func (a *Authority) sign(key any, names Names, now time.Time, life time.Duration) ([]byte, error) {
-	if err := checkDates("the authority", a.certificate, now); err != nil {
+	if err := checkAuthority(a.certificate, now); err != nil {
 		return nil, err
 	}
 	serial, err := serialNumber()

@@ -73,3 +73,27 @@ func TestATokenOfAClockThatWasAhead(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatToDoAboutDates(t *testing.T) {
+	s, d := newSigner(t), newDir(t)
+	if err := d.Join(t.Context(), s.token(t), s.address, here, s.time()); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.CheckDates(s.time()); err != nil {
+		t.Error(err)
+	}
+	for _, test := range []struct {
+		dir   Dir
+		later time.Duration
+		says  string
+	}{
+		{d, 2 * NodeLife, "cluster join here"},
+		{s.Dir, 2 * NodeLife, "cluster init here"},
+		{d, 2 * Life, "A new CA"},
+		{s.Dir, -Life, "A new CA"},
+	} {
+		if err := test.dir.CheckDates(s.time().Add(test.later)); err == nil || !strings.Contains(err.Error(), test.says) {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}

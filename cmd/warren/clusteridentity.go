@@ -220,9 +220,17 @@ func (s *signing) run(ctx context.Context) {
 		err := s.renew(ctx)
 		if failed = err != nil; failed {
 			s.logger.Warn().Err(err).Time("ends", s.identity.Certificate().Leaf.NotAfter).Msg("the node's certificate is not renewed")
+			s.logDates()
 			continue
 		}
 		s.logger.Info().Time("ends", s.identity.Certificate().Leaf.NotAfter).Msg("the node's certificate is renewed")
+	}
+}
+
+// logDates tells the operator what to do about a certificate that is not valid. The node goes on: its clock may yet be corrected.
+func (s *signing) logDates() {
+	if err := s.dir.CheckDates(time.Now()); err != nil {
+		s.logger.Error().Err(err).Msg("the node cannot connect to its cluster")
 	}
 }
 

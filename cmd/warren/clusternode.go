@@ -59,6 +59,7 @@ func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog
 	signing := &signing{server: s, dir: clusterDir(s.values), identity: identity, cookie: cookie}
 	if identity != nil {
 		o.Doors = signing.doors
+		signing.logDates()
 	}
 	if identity == nil || configure.ControlSocket(s.values) == "" {
 		cookie = ""

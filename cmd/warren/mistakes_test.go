@@ -159,6 +159,19 @@ func TestASignerMendsItsCertificateWhenItStarts(t *testing.T) {
 	c.nodes[1].ready()
 }
 
+// TestANodeSaysThatItsCertificateHasExpired, and how to get one while the signer does not run.
+func TestANodeSaysThatItsCertificateHasExpired(t *testing.T) {
+	c := founders(t)
+	c.join(1)
+	c.nodes[0].stop()
+	dir, key := filepath.Join(c.dir, "n2", "cluster"), filepath.Join(c.dir, "n1", "cluster", "authority.pem")
+	remove(t, dir, "node.pem")
+	command(t, c.cluster(1, "init", "--authority", key, "--cluster-tls-lifetime", "1ns")...)
+	remove(t, dir, "authority.pem")
+	c.begin(1)
+	eventually(t, "it says what to do", func() bool { return strings.Contains(c.nodes[1].stdout.String(), "warren cluster init --authority") })
+}
+
 // TestNodesMoveToOtherPorts, one after the other.
 func TestNodesMoveToOtherPorts(t *testing.T) {
 	c := founders(t)
