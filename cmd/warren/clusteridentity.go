@@ -133,11 +133,12 @@ func exposedPlaintext(o *clustered.Options) string {
 const (
 	renewLeast = time.Second
 	renewMost  = time.Hour
+	checkMost  = time.Minute // timers do not follow a clock that is corrected
 )
 
 // renewIn returns the pause before the next check. If renewal fails, it is retried ten times or more before the certificate expires.
 func renewIn(c *x509.Certificate, now time.Time, failed bool) time.Duration {
-	wait := authority.RenewAt(c).Sub(now)
+	wait := min(authority.RenewAt(c).Sub(now), checkMost)
 	if failed {
 		if wait = c.NotAfter.Sub(now) / 10; wait < 0 {
 			wait = renewMost

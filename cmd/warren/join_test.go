@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/warrenmq/warren/cluster/authority"
 )
@@ -118,6 +120,14 @@ func TestACertificateIsRenewed(t *testing.T) {
 		eventually(t, "its certificate is renewed twice", func() bool {
 			return strings.Count(p.stdout.String(), "the node's certificate is renewed") >= 2
 		})
+	}
+}
+
+// TestACertificateIsCheckedEveryMinute: one that a wrong clock has signed cuts the node off from the moment that the clock is corrected.
+func TestACertificateIsCheckedEveryMinute(t *testing.T) {
+	now := time.Now()
+	if pause := renewIn(&x509.Certificate{NotBefore: now, NotAfter: now.Add(authority.NodeLife)}, now, false); pause != time.Minute {
+		t.Errorf("the next check is in %v", pause)
 	}
 }
 
