@@ -365,7 +365,8 @@ linters:
              github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$,
              github.com/warrenmq/warren/broker/queue/runs$, github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/broker/sealing$,
              github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/protocol$,
-             github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
+             github.com/warrenmq/warren/store/scratch$]}
         broker-jobs:
           {list-mode: lax, files: ["**/broker/jobs/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/browse$, github.com/warrenmq/warren/broker/forward$, github.com/warrenmq/warren/broker/group$,
