@@ -25,19 +25,19 @@ type Message struct {
 }
 
 // line is the JSON form of a message. The body is in base64, and so is the record, which has everything else as it was stored (package
-// message, without the body). Parse uses the record. Lines from older versions have none.
-type line struct {
-	VHost       string         `json:"vhost"`
-	Queue       string         `json:"queue"`
-	Exchange    string         `json:"exchange"`
-	RoutingKey  string         `json:"routing_key"`
-	Redelivered bool           `json:"redelivered,omitempty"`
-	Uncertain   bool           `json:"perhaps_settled,omitempty"`
-	Held        bool           `json:"held_by_exchange,omitempty"`
-	Properties  map[string]any `json:"properties"`
-	Record      []byte         `json:"record,omitempty"`
-	Body        []byte         `json:"body"`
-	Payload     any            `json:"payload,omitempty"` // the HTTP API's field for the body; never written
+// message, without the body). Parse uses the record. Lines from older versions have none. P is the form of the properties.
+type line[P any] struct {
+	VHost       string `json:"vhost"`
+	Queue       string `json:"queue"`
+	Exchange    string `json:"exchange"`
+	RoutingKey  string `json:"routing_key"`
+	Redelivered bool   `json:"redelivered,omitempty"`
+	Uncertain   bool   `json:"perhaps_settled,omitempty"`
+	Held        bool   `json:"held_by_exchange,omitempty"`
+	Properties  P      `json:"properties"`
+	Record      []byte `json:"record,omitempty"`
+	Body        []byte `json:"body"`
+	Payload     any    `json:"payload,omitempty"` // the HTTP API's field for the body; never written
 }
 
 // Writer writes messages.
@@ -47,10 +47,12 @@ type Writer struct {
 }
 
 // NewWriter returns an unbuffered Writer: each message is one Write.
-func NewWriter(to io.Writer) *Writer {
-	w := &Writer{json: json.NewEncoder(to)}
-	w.json.SetEscapeHTML(false)
-	return w
+func NewWriter(to io.Writer) *Writer { return &Writer{json: newEncoder(to)} }
+
+func newEncoder(to io.Writer) *json.Encoder {
+	e := json.NewEncoder(to)
+	e.SetEscapeHTML(false)
+	return e
 }
 
 // Write writes a message, whose slices it only borrows.
@@ -58,7 +60,7 @@ func (w *Writer) Write(m *Message) error {
 	head := m.Message
 	head.Body = nil
 	w.record = message.Append(w.record[:0], &head)
-	return w.json.Encode(line{
+	return w.json.Encode(line[map[string]any]{
 		Held: m.Held, Record: w.record,
 		VHost: m.VHost, Queue: m.Queue, Exchange: string(m.Exchange), RoutingKey: string(m.RoutingKey),
 		Redelivered: m.Flags&message.FlagRedelivered != 0, Uncertain: m.Uncertain, Properties: properties(m.Props), Body: m.Body,

@@ -26,15 +26,9 @@ const originFlags = message.FlagLetter | message.FlagProducer
 
 // Parse reads a message that a Writer wrote.
 func Parse(text []byte) (m Message, err error) {
-	var l line
-	text = bytes.TrimPrefix(text, []byte("\ufeff")) // on any line, since files may be concatenated
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	if err := d.Decode(&l); err != nil {
+	l, err := decode(bytes.TrimPrefix(text, []byte("\ufeff"))) // on any line, since files may be concatenated
+	if err != nil {
 		return m, fmt.Errorf("%w: %w", errLine, err)
-	}
-	if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
-		return m, fmt.Errorf("%w: the line goes on behind the message", errLine)
 	}
 	if l.Queue == "" || l.VHost == "" {
 		return m, fmt.Errorf("%w: it does not say which queue of which vhost", errLine)
@@ -58,33 +52,71 @@ func Parse(text []byte) (m Message, err error) {
 	return m, nil
 }
 
-// checkAgainstRecord rejects a line whose readable fields were edited, since the record would override the edit. Numbers may be formatted differently.
-func (l *line) checkAgainstRecord(m *message.Message) error {
+// readLine is a line whose properties are still text: they are decoded only if somebody has changed them.
+type readLine line[json.RawMessage]
+
+// decode reads the fields of a line. Its record and body are most of it, and are kept from the slower JSON decoder if they stand where Writer puts them.
+func decode(text []byte) (l readLine, err error) {
+	if rest, closed := bytes.CutSuffix(bytes.TrimSpace(text), []byte("}")); closed {
+		rest, body := cutBase64(rest, `,"body":`)
+		rest, record := cutBase64(rest, `,"record":`)
+		if body != nil && record != nil && json.Unmarshal(append(slices.Clip(rest), '}'), &l) == nil {
+			l.Record, l.Body = record, body
+			return l, nil
+		}
+	}
+	err = decodeExact(text, &l)
+	return l, err
+}
+
+// cutBase64 cuts a key and its string of Base64 from the end of a text. The value is nil if the text does not end so.
+func cutBase64(text []byte, key string) (rest, value []byte) {
+	rest, value, _ = bytes.Cut(text, []byte(key+`"`))
+	encoded, ends := bytes.CutSuffix(value, []byte(`"`))
+	value, err := base64.StdEncoding.AppendDecode([]byte{}, encoded)
+	if !ends || err != nil {
+		return text, nil
+	}
+	return rest, value
+}
+
+// decodeExact decodes one JSON value without rounding its numbers.
+func decodeExact(text []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	err := d.Decode(into)
+	if err == nil && len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
+		return errors.New("the line goes on behind the message")
+	}
+	return err
+}
+
+// checkAgainstRecord rejects a line whose readable fields were edited, since the record would override the edit.
+func (l *readLine) checkAgainstRecord(m *message.Message) error {
 	if _, err := protocol.ParseProperties(m.Props); err != nil {
 		return err
 	}
-	var is, was any
-	for _, of := range []struct {
-		into                 *any
-		exchange, routingKey string
-		properties           map[string]any
-	}{{&is, l.Exchange, l.RoutingKey, l.Properties}, {&was, string(m.Exchange), string(m.RoutingKey), properties(m.Props)}} {
-		text, err := json.Marshal([]any{of.exchange, of.routingKey, of.properties})
-		if err == nil {
-			err = json.Unmarshal(text, of.into)
-		}
-		if err != nil {
-			return err
-		}
+	var was bytes.Buffer
+	if err := newEncoder(&was).Encode(properties(m.Props)); err != nil {
+		return err
 	}
-	if !reflect.DeepEqual(is, was) {
+	if l.Exchange != asRead(m.Exchange) || l.RoutingKey != asRead(m.RoutingKey) || !sameJSON(l.Properties, bytes.TrimSpace(was.Bytes())) {
 		return errors.New(`its exchange, routing_key or properties are not those of its record: remove "record", and they count; types of headers are guessed then`)
 	}
 	return nil
 }
 
+// asRead returns a name as it comes back from JSON, which replaces each byte that is no UTF-8.
+func asRead(name []byte) string { return string(bytes.Runes(name)) }
+
+// sameJSON reports whether two texts are the same value. Numbers may be formatted differently, or rounded as JavaScript does.
+func sameJSON(a, b []byte) bool {
+	var x, y any
+	return bytes.Equal(a, b) || json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && reflect.DeepEqual(x, y)
+}
+
 // fromFields builds a message from the readable fields, in which header numbers have lost their types.
-func (l *line) fromFields() (m message.Message, err error) {
+func (l *readLine) fromFields() (m message.Message, err error) {
 	if len(l.Exchange) > math.MaxUint8 || len(l.RoutingKey) > math.MaxUint8 {
 		return m, errors.New("a name is too long")
 	}
@@ -92,14 +124,9 @@ func (l *line) fromFields() (m message.Message, err error) {
 	if l.Redelivered {
 		m.Flags |= message.FlagRedelivered
 	}
-	if raw, is := l.Properties["raw"].(string); is {
-		return m, fmt.Errorf("its properties were damaged: %s", raw)
-	}
-	var list protocol.PropertyList
-	for name, value := range l.Properties {
-		if err := setProperty(&list, name, value); err != nil {
-			return m, fmt.Errorf("%s: %w", name, err)
-		}
+	list, err := l.propertyList()
+	if err != nil {
+		return m, err
 	}
 	if list.DeliveryMode == 2 {
 		m.Flags |= message.FlagPersistent
@@ -125,6 +152,22 @@ func (l *line) fromFields() (m message.Message, err error) {
 		m.Hold(routing.HeldFor(list.Headers, true))
 	}
 	return m, nil
+}
+
+func (l *readLine) propertyList() (list protocol.PropertyList, err error) {
+	var all map[string]any
+	if l.Properties != nil && decodeExact(l.Properties, &all) != nil {
+		return list, errors.New("its properties are no object")
+	}
+	if raw, is := all["raw"].(string); is {
+		return list, fmt.Errorf("its properties were damaged: %s", raw)
+	}
+	for name, value := range all {
+		if err := setProperty(&list, name, value); err != nil {
+			return list, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return list, nil
 }
 
 func setProperty(l *protocol.PropertyList, name string, value any) error {

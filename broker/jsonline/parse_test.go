@@ -2,10 +2,13 @@ package jsonline
 
 import (
 	"bytes"
+	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/protocol"
 )
 
 func lineWith(properties string) []byte {
@@ -36,10 +39,15 @@ func FuzzParse(f *testing.F) {
 	for properties := range edits {
 		f.Add(lineWith(properties))
 	}
+	f.Add([]byte(exported(f, "n", []byte("body"))))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		m, err := Parse(text)
 		if err != nil {
 			return
+		}
+		var plain struct{ Body []byte }
+		if json.Unmarshal(text, &plain) == nil && !bytes.Equal(plain.Body, m.Body) {
+			t.Errorf("the body is %q, and %q to other readers of JSON", m.Body, plain.Body)
 		}
 		var written bytes.Buffer
 		if err := NewWriter(&written).Write(&m); err != nil {
@@ -89,5 +97,56 @@ func TestAnEditedLineKeepsTheHighestPriority(t *testing.T) {
 	m, err := Parse(lineWith(`"priority":255`))
 	if err != nil || m.Priority != 255 || m.Flags&message.FlagHighest == 0 {
 		t.Errorf("%+v, %v", m.Head, err)
+	}
+}
+
+// exported returns the line of a message with a body, and a header of that name.
+func exported(t testing.TB, header string, body []byte) string {
+	t.Helper()
+	list := protocol.PropertyList{Present: protocol.FlagHeaders, Headers: protocol.Table{{Key: "a", Value: int32(10)}, {Key: header, Value: "dGV4dA=="}}.Raw()}
+	m := Message{VHost: "/", Queue: "q", Message: message.Message{Exchange: []byte("x"), RoutingKey: []byte("k\xff\xfe"), Props: list.Append(nil), Body: body}}
+	var text strings.Builder
+	if err := NewWriter(&text).Write(&m); err != nil {
+		t.Fatal(err)
+	}
+	return text.String()
+}
+
+// TestAnExportMayBeWrittenAnewButNotEdited, also if a header has the name of a line's field. Only the body is not in the record.
+func TestAnExportMayBeWrittenAnewButNotEdited(t *testing.T) {
+	for _, header := range []string{"n", "body", "record"} {
+		for _, c := range []struct{ from, to, body string }{
+			{"", "", "???"},
+			{`"Pz8/"`, `"Pz8\/"`, "???"},
+			{`":`, `": `, "???"},
+			{`"a":10`, `"a":1e1`, "???"},
+			{"}\n", `,"note":"bmV3"}`, "???"},
+			{"}\n", `,"note":{"a":1,"record":"bmV3","body":"bmV3"}}`, "???"},
+			{"Pz8/", "bmV3", "new"},
+			{"Pz8/", "Pz8", ""},
+			{"}\n", "", ""},
+			{`"a":10`, `"a":11`, ""},
+			{`"x"`, `"y"`, ""},
+			{`"k`, `"l`, ""},
+			{`"properties"`, `"others"`, ""},
+		} {
+			text := strings.ReplaceAll(exported(t, header, []byte("???")), c.from, c.to)
+			if m, err := Parse([]byte(text)); (err == nil) != (c.body != "") || string(m.Body) != c.body {
+				t.Errorf("%s: body %q, %v", text, m.Body, err)
+			}
+		}
+	}
+}
+
+func BenchmarkParse(b *testing.B) {
+	for _, size := range []int{100, 16 << 10} {
+		text := []byte(exported(b, "n", make([]byte, size)))
+		b.Run(strconv.Itoa(size), func(b *testing.B) {
+			for b.Loop() {
+				if _, err := Parse(text); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }
