@@ -12,6 +12,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/topology"
@@ -229,6 +230,12 @@ func sendBody(w http.ResponseWriter, status int, kind string, data []byte) {
 // GzipMin is the size in bytes from which a response is compressed.
 const GzipMin = 300
 
+// compressors are reused: each has a megabyte of tables, which cost more to set up than most responses do.
+var compressors = sync.Pool{New: func() any {
+	z, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
+	return z
+}}
+
 // gzipped compresses a response, unless the first write is small, in which case it is the entire body.
 type gzipped struct {
 	http.ResponseWriter
@@ -255,7 +262,8 @@ func (g *gzipped) begin(pack bool) {
 	g.begun = true
 	if pack {
 		g.Header().Set("Content-Encoding", "gzip")
-		g.z = gzip.NewWriter(g.ResponseWriter)
+		g.z = compressors.Get().(*gzip.Writer)
+		g.z.Reset(g.ResponseWriter)
 	}
 	if g.status != 0 {
 		g.ResponseWriter.WriteHeader(g.status)
@@ -268,6 +276,7 @@ func (g *gzipped) close() {
 	}
 	if g.z != nil {
 		_ = g.z.Close() // fails only if the client is gone
+		compressors.Put(g.z)
 	}
 }
 
