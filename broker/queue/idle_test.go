@@ -63,10 +63,10 @@ func TestQueuesKeepNoMemoryOfTheirBacklog(t *testing.T) {
 	w.do(SessionKey{1, 1}, &Return{Consumer: 1, To: Everything, Cause: CauseNack}, &Settle{Consumer: 1, To: Everything})
 	q := w.set.queues[1]
 	room := func(of any, list string) int { return reflect.ValueOf(of).Elem().FieldByName(list).Cap() }
-	parts := reflect.ValueOf(&q.returned).Elem().FieldByName("parts")
-	kept := parts.Cap()
-	for i := range parts.Len() {
-		kept += parts.Index(i).FieldByName("runs").Cap() + parts.Index(i).FieldByName("rest").Cap()
+	pages := reflect.ValueOf(&q.returned).Elem().FieldByName("pages")
+	kept := pages.Cap()
+	for i := range pages.Len() {
+		kept += pages.Index(i).Cap()
 	}
 	for _, l := range q.lanes.List {
 		if l != nil {

@@ -52,16 +52,14 @@ func (l *Lane) extract(parts []Part, take func(Run, uint32)) {
 
 // Extract removes the messages of parts from the returned messages.
 func (t *Returns) Extract(parts []Part, take func(Run, uint32)) {
-	for i := range t.parts {
-		b := &t.parts[i]
-		b.moveGap(b.len())
-		b.runs, b.at = without(b.runs[b.at:], parts, func(r Run, to uint32) {
+	for p, page := range t.pages {
+		t.pages[p] = without(page, parts, func(r Run, to uint32) {
 			t.Count -= int64(r.Count)
 			t.Bytes -= r.Bytes()
 			take(r, to)
-		}), 0
+		})
 	}
-	t.parts = slices.Clone(slices.DeleteFunc(t.parts, func(b gapBuffer) bool { return b.len() == 0 }))
+	t.pages = slices.Clone(slices.DeleteFunc(t.pages, func(page []Run) bool { return len(page) == 0 }))
 }
 
 // Insert inserts r into the lane in log order.

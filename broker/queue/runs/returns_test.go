@@ -62,6 +62,36 @@ func TestReturnsBecomeOneRunAgain(t *testing.T) {
 	}
 }
 
+// TestRunsJoinAcrossPages: a member that has read a snapshot divides its pages differently, and must have the same runs.
+func TestRunsJoinAcrossPages(t *testing.T) {
+	var want []Run
+	for i := range 3 * pageRuns {
+		want = append(want, Run{Index: uint64(i), Offset: 63, Stride: 40, Count: 3, Priority: uint8(i % 3)})
+	}
+	want[7].Count = 20 * pageRuns
+	slices.SortFunc(want, placed)
+	for seed := range uint64(5) {
+		var r Returns
+		pieces, put := singles(want), r.Append
+		if seed > 0 {
+			rand.New(rand.NewPCG(seed, 0)).Shuffle(len(pieces), func(i, j int) { pieces[i], pieces[j] = pieces[j], pieces[i] })
+			put = r.Insert
+		}
+		for _, p := range pieces {
+			if put(p); slices.ContainsFunc(r.pages, func(page []Run) bool { return len(page) > pageRuns }) {
+				t.Fatalf("seed %d: a page grows, and each requeue takes longer", seed)
+			}
+		}
+		var got []Run
+		for r.Front() != nil {
+			got = append(got, r.Take(r.Front().Count))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("seed %d: %d runs, want %d, or they are others", seed, len(got), len(want))
+		}
+	}
+}
+
 // TestReturnsThatNeverRunEmptyDoNotGrow: consumers requeue the same messages for as long as their database is down.
 func TestReturnsThatNeverRunEmptyDoNotGrow(t *testing.T) {
 	for name, put := range map[string]func(*Returns, Run){"quorum": (*Returns).Append, "classic": (*Returns).Insert} {
@@ -73,7 +103,7 @@ func TestReturnsThatNeverRunEmptyDoNotGrow(t *testing.T) {
 				}
 			}
 		}
-		if room := cap(r.parts[0].runs) + cap(r.parts[0].rest); room > 200 {
+		if room := cap(r.pages[0]); room > 200 || len(r.pages) > 1 {
 			t.Errorf("%s: 10 messages take room for %d", name, room)
 		}
 	}

@@ -74,7 +74,7 @@ func (t *Returns) Code(w *codec.Codec) {
 		return
 	}
 	for i := range all {
-		t.lastPartFor(&all[i]).push(all[i])
+		t.putLast(all[i])
 	}
 }
 
