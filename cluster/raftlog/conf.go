@@ -62,6 +62,18 @@ func confAfter(conf *raftpb.ConfState, cc *raftpb.ConfChange, index uint64) (*ra
 	return c.Tracker.ConfState(), nil
 }
 
+// checkElectable rejects a group that would never have a leader: there is no network, and its log does not make this node the only voter.
+func (m *member) checkElectable() error {
+	if m.host.Network != nil || m.log.soleVoter(m.host.Node) {
+		return nil
+	}
+	conf, err := m.log.newestConf()
+	if err != nil || slices.Equal(conf.Voters, []uint64{m.host.Node}) {
+		return err
+	}
+	return fmt.Errorf("its data belongs to the nodes %v, and this is node %d without a cluster: a node's id must stay the same", conf.Voters, m.host.Node)
+}
+
 // confBytes returns the configuration encoded for a snapshot.
 func (a *applier) confBytes() []byte {
 	data, err := proto.Marshal(a.conf)

@@ -117,6 +117,9 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 	if err := m.log.check(); err != nil {
 		return nil, err
 	}
+	if err := m.checkElectable(); err != nil {
+		return nil, err
+	}
 	m.applier.progress.term.Store(m.log.hard.Term)
 	m.applier.progress.written.Store(m.log.last)
 	m.following = !m.log.soleVoter(h.Node)
