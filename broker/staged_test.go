@@ -176,7 +176,10 @@ type stagedNode struct {
 func (n stagedNode) cluster() *Cluster {
 	all := Placement{Members: []uint64{1, 2, 3}, First: []uint64{1, 2, 3}, Size: 3}
 	return &Cluster{
-		Nodes:    cluster.Cluster{Nodes: func() []cluster.Node { return []cluster.Node{{ID: 1}, {ID: 2}, {ID: 3}} }},
+		Nodes: cluster.Cluster{
+			Nodes:  func() []cluster.Node { return []cluster.Node{{ID: 1}, {ID: 2}, {ID: 3}} },
+			Wanted: func() map[uint64]cluster.GroupWish { return nil },
+		},
 		CaughtUp: n.watches[n.id-1].push, Peers: n, Aside: n, FirstSession: 100, Groups: map[uint64]Placement{1: all, 2: all}, Size: func(int64) int { return 3 },
 		Leader: func(id uint64) uint64 { return n.logs[(id-1)%2].leads() },
 		Left:   func(uint64) bool { return false }, Era: func(uint64) uint64 { return 0 }, Stuck: func() error { return nil },

@@ -155,7 +155,7 @@ func (s *API) askQueueNumbers(ctx context.Context, queues []*topology.Queue, det
 		if len(of) == 0 {
 			continue
 		}
-		complete := s.Nodes.Single() && g.Damage() == nil // a queue that it lacks is empty: it was just declared, or has just ended
+		complete := g.Damage() == nil // a queue that it lacks is empty: it was just declared, or has just ended
 		part, err := group.Asked(ctx, g, func(set *queue.Set) map[uint64]queue.Info {
 			infos := make(map[uint64]queue.Info, len(of))
 			for _, q := range of {
