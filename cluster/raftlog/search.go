@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/store/entries"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // Search scans all live data of open groups for damage, one group after another, and then calls done. A damaged group reacts as if an
@@ -23,7 +24,7 @@ func (h *Host) Search(groups []uint64, done func()) {
 			if err != nil {
 				continue // closed meanwhile
 			}
-			err = h.search(group)
+			err = m.search()
 			if errors.Is(err, errEnded) {
 				return
 			}
@@ -39,8 +40,8 @@ const intactTicks = uint64(time.Minute / tickEvery)
 // mayBeOnlyCopy reports whether the copy is known to be intact, and has it searched if not. That no damage is known is not enough:
 // a follower reads little, and a restart forgets what it has met. owner: worker
 func (m *member) mayBeOnlyCopy() bool {
-	if m.worker.ticks < m.intactUntil {
-		return !m.unfit()
+	if unfit := m.unfit(); unfit || m.worker.ticks < m.intactUntil {
+		return !unfit
 	}
 	if !m.searching {
 		m.searching = true
@@ -54,7 +55,10 @@ func (m *member) searchCopy() {
 	err := m.host.beginReceiving(m.group) // no snapshot replaces the copy meanwhile, and Close waits
 	if err == nil {
 		defer m.host.endReceiving(m.group)
-		err = m.host.search(m.group)
+		err = m.search()
+	}
+	if errors.Is(err, oplog.ErrClosed) {
+		return
 	}
 	m.damaged(err)
 	m.worker.call(func() {
@@ -68,24 +72,26 @@ func (m *member) searchCopy() {
 }
 
 // search reads the newest snapshot and the entries that it covers. Later entries were read when the group was opened.
-func (h *Host) search(group uint64) error {
-	view, ok, err := entries.New(h.Store, group).View()
+func (m *member) search() error {
+	view, ok, err := entries.New(m.host.Store, m.group).View()
 	if err != nil || !ok {
 		return err
 	}
-	return errors.Join(view.Send(untilClosed{h}), view.Close())
+	return errors.Join(view.Send(untilClosed{m}), view.Close())
 }
 
 var errEnded = errors.New("raftlog: the host is closed")
 
-// untilClosed discards what is written to it, and fails once the host is closed.
-type untilClosed struct{ host *Host }
+// untilClosed discards what is written to it, and fails once the host or the member is closed.
+type untilClosed struct{ member *member }
 
 // Write implements io.Writer.
 func (u untilClosed) Write(p []byte) (int, error) {
 	select {
-	case <-u.host.closed:
+	case <-u.member.host.closed:
 		return 0, errEnded
+	case <-u.member.gone:
+		return 0, oplog.ErrClosed
 	default:
 		return io.Discard.Write(p)
 	}
