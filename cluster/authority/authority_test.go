@@ -51,7 +51,7 @@ func newSigner(t *testing.T) *signer {
 	dir := Dir(filepath.Join(t.TempDir(), "cluster"))
 	s := &signer{now: time.Now()}
 	var err error
-	if s.authority, err = dir.Create(s.now); err != nil {
+	if s.authority, err = dir.Create(s.now.Add(-NodeLife)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := dir.Issue(s.authority, here, s.now, NodeLife); err != nil {

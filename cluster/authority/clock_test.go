@@ -97,3 +97,23 @@ func TestWhatToDoAboutDates(t *testing.T) {
 		}
 	}
 }
+
+// TestARenewalThatIsDueAtOnceFails, so that the node pauses before it asks again. The certificate is kept: it may outlast the old one.
+func TestARenewalThatIsDueAtOnceFails(t *testing.T) {
+	s, d := newSigner(t), newDir(t)
+	if err := d.Join(t.Context(), s.token(t), s.address, here, s.time()); err != nil {
+		t.Fatal(err)
+	}
+	identity, err := Open(d.Files())
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := identity.Certificate().Leaf
+	s.pass(-70 * 24 * time.Hour)
+	if err := d.Renew(t.Context(), identity, s.address); err == nil || !strings.Contains(err.Error(), "due for renewal already") {
+		t.Error(err)
+	}
+	if identity.Certificate().Leaf.Equal(old) {
+		t.Error("the new certificate is not kept")
+	}
+}

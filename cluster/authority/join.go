@@ -122,7 +122,7 @@ func (t Token) verify(chain []*x509.Certificate, now time.Time) ([]byte, error) 
 	return nil, errors.New("who answers there is not of the cluster that the token is for")
 }
 
-// Renew gets the node a new certificate with the names of the one it has.
+// Renew gets the node a new certificate with the names of the one it has. One that is due for renewal at once is kept, but is an error.
 func (d Dir) Renew(ctx context.Context, i *Identity, address string) error {
 	mine := i.Certificate()
 	if len(mine.Certificate) != 2 {
@@ -131,7 +131,12 @@ func (d Dir) Renew(ctx context.Context, i *Identity, address string) error {
 	config := i.TLS()
 	config.NextProtos = []string{RenewProtocol}
 	names := Names{DNS: mine.Leaf.DNSNames, IP: mine.Leaf.IPAddresses}
-	return d.ask(ctx, address, config, names, time.Now(), &question{}, func() []byte { return mine.Certificate[1] }, nil)
+	now := time.Now()
+	err := d.ask(ctx, address, config, names, now, &question{}, func() []byte { return mine.Certificate[1] }, nil)
+	if err == nil && !now.Before(RenewAt(i.Certificate().Leaf)) {
+		return fmt.Errorf("the certificate from %s is due for renewal already: check the clocks of both nodes", address)
+	}
+	return err
 }
 
 // SignedAt reports whether the node at an address renews certificates. The trial certificate is discarded.
