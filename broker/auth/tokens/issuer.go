@@ -164,7 +164,7 @@ func refuse(err error) error {
 }
 
 func (i *Issuer) parse(token string, from []jwkset.JWK) (jwt.MapClaims, error) {
-	options := []jwt.ParserOption{jwt.WithoutClaimsValidation()}
+	options := []jwt.ParserOption{jwt.WithoutClaimsValidation(), jwt.WithPaddingAllowed()}
 	if len(i.Algorithms) > 0 {
 		options = append(options, jwt.WithValidMethods(i.Algorithms))
 	}
@@ -176,8 +176,22 @@ func (i *Issuer) parse(token string, from []jwkset.JWK) (jwt.MapClaims, error) {
 	return claims, err
 }
 
+// namedCurve is EdDSA under the name of its curve (RFC 9864).
+type namedCurve struct{ jwt.SigningMethod }
+
+// Alg implements jwt.SigningMethod.
+func (namedCurve) Alg() string { return "Ed25519" }
+
+func init() {
+	method := namedCurve{jwt.SigningMethodEdDSA}
+	jwt.RegisterSigningMethod(method.Alg(), func() jwt.SigningMethod { return method })
+}
+
 // findKeys returns the keys for an algorithm that have an id, which several may share (RFC 7517, 4.5). "" is any id.
 func findKeys(from []jwkset.JWK, id, algorithm string) (found jwt.VerificationKeySet, err error) {
+	if algorithm == (namedCurve{}).Alg() { // its keys are kept under the older name
+		algorithm = jwkset.AlgEdDSA.String()
+	}
 	for _, one := range from {
 		if about := one.Marshal(); id != "" && about.KID != id || about.ALG != "" && about.ALG.String() != algorithm {
 			continue
@@ -277,6 +291,8 @@ func parseKey(raw json.RawMessage) (jwkset.JWK, error) {
 	switch k.ALG {
 	case "SHA256withRSA": // older versions of UAA
 		k.ALG = "RS256"
+	case namedCurve{}.Alg():
+		k.ALG = jwkset.AlgEdDSA.String()
 	case k.KTY: // it names no algorithm
 		k.ALG = ""
 	}

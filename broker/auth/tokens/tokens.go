@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -55,7 +56,7 @@ func (t *Tokens) Login(ctx context.Context, c *auth.Credentials) (*auth.Account,
 // account checks a token and returns its account.
 func (t *Tokens) account(ctx context.Context, token auth.Secret) (*auth.Account, error) {
 	claims := jwt.MapClaims{}
-	_, _, err := jwt.NewParser().ParseUnverified(string(token), claims)
+	_, _, err := jwt.NewParser(jwt.WithPaddingAllowed()).ParseUnverified(string(token), claims)
 	var server *Server
 	if err == nil {
 		if server, err = t.serverOf(claims); err == nil {
@@ -130,22 +131,27 @@ func (s *Server) expiry(claims jwt.MapClaims) (time.Time, error) {
 	case !given && !s.Endless:
 		return time.Time{}, auth.Refused("the token does not say when it expires (exp)")
 	}
-	begins, delayed, err := numberOf(claims, "nbf")
-	if err != nil {
-		return time.Time{}, err
-	}
 	now := time.Now()
-	if delayed && time.Unix(begins, 0).After(now.Add(time.Minute)) {
-		return time.Time{}, auth.Refused("the token does not hold yet (nbf)")
-	}
-	if !given {
-		return time.Time{}, nil
+	if err := checkBegun(claims["nbf"], now.Add(time.Minute)); err != nil || !given {
+		return time.Time{}, err
 	}
 	end := time.Unix(seconds, 0)
 	if !now.Before(end) {
 		return end, auth.Refused("the token has expired at " + end.UTC().Format(time.RFC3339))
 	}
 	return end, nil
+}
+
+// checkBegun rejects a claim nbf that is after latest. RabbitMQ ignores the claim, so it may be null, negative, or a number in a string.
+func checkBegun(nbf any, latest time.Time) error {
+	switch seconds, err := strconv.ParseFloat(fmt.Sprint(nbf), 64); {
+	case nbf == nil:
+	case err != nil || math.IsNaN(seconds) || seconds > timeMax:
+		return noTime("nbf")
+	case math.Floor(seconds) > float64(latest.Unix()):
+		return auth.Refused("the token does not hold yet (nbf)")
+	}
+	return nil
 }
 
 // numberOf reads a time claim in seconds, dropping any fraction.
@@ -156,9 +162,13 @@ func numberOf(claims jwt.MapClaims, name string) (seconds int64, given bool, err
 	}
 	f, isNumber := value.(float64)
 	if !isNumber || math.IsNaN(f) || f < 0 || f > timeMax {
-		return 0, true, auth.Refused("the token's " + name + " is no time: its issuer has to write a number of seconds since 1970")
+		return 0, true, noTime(name)
 	}
 	return int64(f), true, nil
+}
+
+func noTime(name string) error {
+	return auth.Refused("the token's " + name + " is no time: its issuer has to write a number of seconds since 1970")
 }
 
 // userOf returns the user's name.

@@ -2,6 +2,7 @@ package tokens
 
 import (
 	"context"
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
@@ -223,6 +224,45 @@ func TestScopesInLists(t *testing.T) {
 		}
 		if g, err := (&Server{MoreScopes: []string{"roles"}}).grants(claims); err != nil || strings.Join(g.tags, ",") != tags {
 			t.Errorf("%s: %+v, %v", text, g, err)
+		}
+	}
+}
+
+// TestTokensAsIssuersWriteThem: in each form, the signature and the time still count.
+func TestTokensAsIssuersWriteThem(t *testing.T) {
+	own, other := ed25519.NewKeyFromSeed(make([]byte, 32)), ed25519.NewKeyFromSeed([]byte(strings.Repeat("x", 32)))
+	plain, padded := base64.RawURLEncoding.EncodeToString, base64.URLEncoding.EncodeToString
+	for n, c := range []struct {
+		encode           func([]byte) string
+		alg, keyAlg, nbf string
+		allowed          []string
+		taken            bool
+	}{
+		{padded, "EdDSA", "", "1", nil, true},
+		{plain, "Ed25519", "", "1", nil, true},
+		{plain, "Ed25519", "Ed25519", "1", []string{"Ed25519"}, true},
+		{plain, "Ed25519", "", "1", []string{"RS256"}, false},
+		{plain, "EdDSA", "", `"1700000000"`, nil, true},
+		{plain, "EdDSA", "", "null", nil, true},
+		{plain, "EdDSA", "", "-62135596800", nil, true},
+		{plain, "EdDSA", "", `"3999999999"`, nil, false},
+		{plain, "EdDSA", "", `"NaN"`, nil, false},
+		{plain, "EdDSA", "", `"tomorrow"`, nil, false},
+	} {
+		key, err := parseKey(fmt.Appendf(nil, `{"kty": "OKP", "crv": "Ed25519", "alg": %q, "x": %q}`, c.keyAlg, plain(own[32:])))
+		if err != nil {
+			t.Error(n, err)
+		}
+		i := &Issuer{IssuerConfig: IssuerConfig{Algorithms: c.allowed}}
+		i.given = append(i.given, key)
+		all := &Tokens{Servers: []*Server{{ID: "rabbitmq", Issuer: i}}}
+		text := c.encode(fmt.Appendf(nil, `{"alg": %q}`, c.alg)) + "." + c.encode(fmt.Appendf(nil, `{"aud": "rabbitmq", "exp": 4000000000, "nbf": %s}`, c.nbf))
+		login := func(key ed25519.PrivateKey) error {
+			_, err := all.Login(t.Context(), &auth.Credentials{Password: auth.Secret(text + "." + c.encode(ed25519.Sign(key, []byte(text))))})
+			return err
+		}
+		if (login(own) == nil) != c.taken || !errors.Is(login(other), auth.ErrRefused) {
+			t.Errorf("case %d: its own token: %v; another's: %v", n, login(own), login(other))
 		}
 	}
 }
