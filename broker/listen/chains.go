@@ -61,7 +61,7 @@ func (known authorities) complete(own []tls.Certificate) {
 	}
 }
 
-// checkChains rejects a client that has no certificate chain that is short enough and not revoked. A verified chain ends at any certificate
+// checkChains rejects a peer that has no certificate chain that is short enough and not revoked. A verified chain ends at any certificate
 // of the CA file, but an intermediate in that file counts too, and can be revoked.
 func (i Identity) checkChains(state tls.ConnectionState, known authorities) error {
 	var err error
@@ -69,7 +69,7 @@ func (i Identity) checkChains(state tls.ConnectionState, known authorities) erro
 		chain, err = slices.Concat(chain, known.above(chain[len(chain)-1])), nil
 		switch between := len(chain) - 2; {
 		case i.Depth != nil && between > *i.Depth:
-			err = fmt.Errorf("there are %d certificates between the client's and its root's, and the setting depth allows %d", between, *i.Depth)
+			err = fmt.Errorf("there are %d certificates between the peer's and its root's, and the setting depth allows %d", between, *i.Depth)
 		case i.Revoked != nil:
 			err = i.Revoked(chain)
 		}
@@ -78,6 +78,12 @@ func (i Identity) checkChains(state tls.ConnectionState, known authorities) erro
 		}
 	}
 	return err
+}
+
+// LimitDepth returns a tls.Config.VerifyConnection that allows depth intermediate certificates, counting those in the text of the CA file.
+func LimitDepth(depth int, trusted []byte) func(tls.ConnectionState) error {
+	known := parseAuthorities(trusted)
+	return func(state tls.ConnectionState) error { return Identity{Depth: &depth}.checkChains(state, known) }
 }
 
 // verifyClient returns the chains from a client's certificate to one of the roots.

@@ -84,6 +84,25 @@ func Pool(file string, text []byte) (*x509.CertPool, error) {
 	return pool, nil
 }
 
+// Skipped returns an error for each certificate of a file that Authorities leaves out because it cannot be parsed.
+func Skipped(file string) (skipped []error) {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return nil
+	}
+	text, _ := Read(file) // Authorities reports the error
+	number := 0
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != "CERTIFICATE" {
+			continue
+		}
+		number++
+		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
+			skipped = append(skipped, fmt.Errorf("%s: certificate %d cannot be read, and is not trusted: %w", file, number, err))
+		}
+	}
+	return skipped
+}
+
 // Pair reads a certificate chain and its private key, which is in certFile too if keyFile is "". open decrypts the text of the key; nil: it
 // is not encrypted.
 func Pair(certFile, keyFile string, open func([]byte) ([]byte, error)) (tls.Certificate, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/revocation"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/broker/truststore"
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // certificates loads those of ssl_options, of management.ssl, or of prometheus.ssl. A listener without a certificate of its own inherits
@@ -65,6 +66,17 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 		return nil, fmt.Errorf("TLS: %s", strings.TrimPrefix(err.Error(), "tls: "))
 	}
 	return loaded, nil
+}
+
+// warnOfSkipped reports the unusable certificates of all CA files. They do not prevent the start: the rest of a bundle may be all that is needed.
+func warnOfSkipped(v *settings.Values, failed func(error)) {
+	for _, value := range v.All() {
+		if failed != nil && strings.HasSuffix(value.Key, ".cacertfile") {
+			for _, err := range pemfile.Skipped(value.Text) {
+				failed(fmt.Errorf("%s: %w", value.Key, err))
+			}
+		}
+	}
 }
 
 // webCertificate returns the check of a certificate that logs in over HTTP. A web listener may trust other CAs than AMQP's does, and may

@@ -57,6 +57,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	c.Usage = broker.UsageSettings{On: v.Boolean("usage.enabled"), Keep: v.Duration("usage.keep")}
 	c.Encryption.Always = v.Boolean("encryption.new_vhosts")
 	defaults(v, &c)
+	warnOfSkipped(v, failed)
 	var err error
 	if c.Logins, err = Logins(v, failed); err != nil {
 		return c, err

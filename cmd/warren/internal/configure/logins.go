@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -276,23 +275,22 @@ func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 		return nil, err
 	}
 	config.MinVersion, config.MaxVersion, config.CipherSuites = spoken.least, spoken.most, spoken.ciphers
-	if depth := v.Int(prefix + ".depth"); v.Said(prefix + ".depth") {
-		config.VerifyConnection = func(state tls.ConnectionState) error {
-			if len(state.VerifiedChains) > 0 && !slices.ContainsFunc(state.VerifiedChains, func(chain []*x509.Certificate) bool { return len(chain)-2 <= depth }) {
-				return fmt.Errorf("there are more than %d certificates between the server's and its authority's", depth)
-			}
-			return nil
-		}
-	}
 	return config, nil
 }
 
-// loadFiles loads a client's trusted authorities and its own certificate. If that fails, key is the setting that names the file.
+// loadFiles loads a client's trusted authorities with their depth, and its own certificate. If that fails, key is the setting that names the file.
 func loadFiles(v *settings.Values, prefix string, config *tls.Config) (key string, err error) {
+	var trusted []byte
 	if file := v.Text(prefix + ".cacertfile"); file != "" {
-		if config.RootCAs, err = pemfile.Authorities(file); err != nil {
+		if trusted, err = pemfile.Read(file); err == nil {
+			config.RootCAs, err = pemfile.Pool(file, trusted)
+		}
+		if err != nil {
 			return prefix + ".cacertfile", err
 		}
+	}
+	if v.Said(prefix + ".depth") {
+		config.VerifyConnection = listen.LimitDepth(v.Int(prefix+".depth"), trusted)
 	}
 	if file := v.Text(prefix + ".certfile"); file != "" {
 		pair, err := (listen.Pair{Cert: file, Key: v.Text(prefix + ".keyfile")}).Load(v.Text(prefix + ".password"))
