@@ -330,6 +330,11 @@ func TestRates(t *testing.T) {
 	if n, rate := at(w.get("/queues/%2F/q"), "messages"), at(w.get("/queues/%2F/q"), "messages_details", "rate"); n != 11.0 || rate != 2.0 {
 		t.Errorf("%v messages, %v a second", n, rate)
 	}
+	for _, name := range []string{"disk_reads", "disk_writes"} {
+		if o := at(w.get("/overview"), "message_stats"); at(o, name) != 0.0 || at(o, name+"_details", "rate") != 0.0 {
+			t.Errorf("no %s in %v", name, o)
+		}
+	}
 	if in := at(w.get("/exchanges/%2F/amq.default"), "message_stats", "publish_in"); in != 11.0 {
 		t.Errorf("%v into the exchange", in)
 	}

@@ -126,6 +126,9 @@ func (q *request) overview() (*api.Answer, error) {
 		o["churn_rates"] = api.Whole(here.Churn)
 		o["confirm_latency"] = here.Confirms.Object()
 	}
+	if len(here.Messages) > 0 {
+		addZeros(here.Messages, "disk_reads", "disk_writes")
+	}
 	o["queue_totals"], o["message_stats"] = api.Whole(here.Queues), api.Whole(here.Messages)
 	return api.OK(o)
 }
@@ -170,10 +173,15 @@ func (s *Server) nodeObject(a history.Ages) api.Object {
 		"ra_open_file_metrics": api.Object{"ra_log_wal": 0, "ra_log_segment_writer": 0}, "metrics_gc_queue_length": api.Object{},
 	})
 	s.history.AddNode(o, a)
-	for _, name := range alwaysZero {
+	addZeros(o, alwaysZero...)
+	return o
+}
+
+// addZeros adds counters that Warren does not keep, and their rates.
+func addZeros(o api.Object, names ...string) {
+	for _, name := range names {
 		o[name], o[name+"_details"] = 0, api.Object{"rate": api.Float(0)}
 	}
-	return o
 }
 
 // goroutinesMax is a nominal limit for tools that compare usage against it. In Go the only limit is memory.
