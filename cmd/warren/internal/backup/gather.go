@@ -59,7 +59,7 @@ func Gather(nodes []Node, to io.Writer, tell Progress) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	w := &writer{to: to, tell: tell, result: &r, blocks: 1}
+	w := &writer{to: to, tell: tell, result: &r, blocks: 1, nodes: nodes, reminded: time.Now()}
 	if err := w.put(appendBlock(nil, &block{kind: kindHead, data: head})); err != nil {
 		return r, err
 	}
@@ -214,6 +214,9 @@ type writer struct {
 	result *Result
 	group  int // position of the group that is being copied
 	blocks uint64
+
+	nodes    []Node
+	reminded time.Time
 }
 
 // copy writes a node's data of a group. It reads the next blocks while it writes the previous ones.
@@ -254,5 +257,15 @@ func (w *writer) put(blocks []byte) error {
 	n, err := w.to.Write(blocks)
 	w.result.Bytes += int64(n)
 	w.tell(w.result.Bytes, w.group, len(w.result.Groups))
+	w.remind()
 	return err
+}
+
+// remind keeps the nodes that wait for their turn from giving the backup up as idle. A repeated LetGo has no other effect. A node that fails
+// matters only when it is read.
+func (w *writer) remind() {
+	if time.Since(w.reminded) >= idleTime/5 {
+		each(w.nodes, func(_ int, n Node) error { _, err := n.LetGo(); return err })
+		w.reminded = time.Now()
+	}
 }
