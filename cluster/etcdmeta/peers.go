@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -113,7 +114,17 @@ func (c timeoutConn) Read(into []byte) (int, error) {
 	return c.Conn.Read(into)
 }
 
-func (c timeoutConn) Write(data []byte) (int, error) {
-	_ = c.SetWriteDeadline(time.Now().Add(rafthttp.ConnWriteTimeout))
-	return c.Conn.Write(data)
+// writePiece is how many bytes have to leave within the timeout. An entry may have megabytes: with one deadline for all of it, a member
+// behind a slow link would be sent its beginning again and again.
+const writePiece = 16 << 10
+
+func (c timeoutConn) Write(data []byte) (written int, err error) {
+	for piece := range slices.Chunk(data, writePiece) {
+		_ = c.SetWriteDeadline(time.Now().Add(rafthttp.ConnWriteTimeout))
+		n, err := c.Conn.Write(piece)
+		if written += n; err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }
