@@ -7,6 +7,8 @@
 package dispatch
 
 import (
+	"bytes"
+
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
@@ -40,7 +42,7 @@ type cachedExchange struct {
 	*topology.Exchange
 	vhost   *topology.VHost
 	routes  map[string]*routing.Route
-	lastKey string
+	lastKey []byte
 	last    *routing.Route
 	shared  *stats.Shared
 	in, out uint64 // messages and copies since the last FlushCounts
@@ -103,11 +105,11 @@ func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) 
 func (p *Publisher) Route(key []byte, more []string, properties protocol.Properties, seed uint64) (*routing.Route, *protocol.Error) {
 	k := p.last
 	if len(more) == 0 {
-		if k.last != nil && k.lastKey == string(key) {
+		if k.last != nil && (k.last.AnyKey || bytes.Equal(k.lastKey, key)) {
 			return k.last, nil
 		}
 		if r := k.routes[string(key)]; r != nil {
-			k.last, k.lastKey = r, string(key)
+			k.last, k.lastKey = r, append(k.lastKey[:0], key...)
 			return r, nil
 		}
 	}
@@ -151,7 +153,7 @@ func (p *Publisher) remember(k *cachedExchange, key string, r *routing.Route) {
 		p.routes += len(r.Groups[i].Queues) / routeQueues
 	}
 	k.routes[key] = r
-	k.last, k.lastKey = r, key
+	k.last, k.lastKey = r, append(k.lastKey[:0], key...)
 }
 
 // Publish appends a message to the open batch of every group on its route; each group answers once. number is the message's sequence number

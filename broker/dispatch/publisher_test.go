@@ -118,6 +118,29 @@ func TestRoutesAreAsTheCatalogSays(t *testing.T) {
 	h.want("no vhost", h.find("", "bb", none), "ACCESS_REFUSED - write access to exchange 'amq.default' in vhost '/' refused for user 'u'")
 }
 
+// TestAFanoutHasOneRouteForAllKeys, unless it leads to an exchange that looks at them.
+func TestAFanoutHasOneRouteForAllKeys(t *testing.T) {
+	h := newHouse(t)
+	none := protocol.PropertyList{}
+	h.queue("a")
+	h.queue("b")
+	h.bind("amq.fanout", "a", "", nil)
+	h.bind("amq.direct", "b", "k", nil)
+	for _, key := range []string{"j", "k", "l"} {
+		h.want("the fanout alone", h.find("amq.fanout", key, none), " a")
+	}
+	if h.routes != 1 {
+		t.Errorf("%d routes were searched", h.routes)
+	}
+	alternate := protocol.Table{{Key: "alternate-exchange", Value: "amq.direct"}}.Raw()
+	h.must(h.editor.DeclareExchange(ctx, topology.ExchangeDeclaration{VHost: "/", Name: "unbound", Type: "fanout", Arguments: alternate}, auth.System, nil))
+	h.must(h.editor.Bind(ctx, topology.BindingRequest{VHost: "/", Source: "amq.fanout", Destination: "amq.direct", ToExchange: true}, auth.System, nil))
+	for key, behind := range map[string]string{"j": "", "k": " b", "l": ""} {
+		h.want("a bound exchange", h.find("amq.fanout", key, none), " a"+behind)
+		h.want("an alternate exchange", h.find("unbound", key, none), behind)
+	}
+}
+
 // TestHeadersAreLookedAtEachTime: a route that they decide is not kept.
 func TestHeadersAreLookedAtEachTime(t *testing.T) {
 	h := newHouse(t)

@@ -18,6 +18,8 @@ type Route struct {
 	Groups []GroupQueues
 	// Kept means that the route depends only on the bindings and the routing key, so it may be cached.
 	Kept bool
+	// AnyKey means that the route is the same for all routing keys: it passes only fanout exchanges.
+	AnyKey bool
 	// Held means that the route passes an exchange with a hidden queue, which reads the message's headers.
 	Held bool
 	// Delays means that one of these exchanges holds the message back for its x-delay.
@@ -87,7 +89,7 @@ func Keys(own []byte, props protocol.Properties, names ...string) []string {
 
 // Find returns the route of a message that was published to exchange x of vhost v.
 func Find(v *topology.VHost, x *topology.Exchange, m *Message) *Route {
-	w := walk{v: v, m: m, route: &Route{Kept: len(m.More) == 0, Unroutable: true}}
+	w := walk{v: v, m: m, route: &Route{Kept: len(m.More) == 0, AnyKey: true, Unroutable: true}}
 	w.visit(x)
 	for len(w.pending) > 0 {
 		next := w.pending[len(w.pending)-1]
@@ -115,6 +117,7 @@ func (w *walk) visit(x *topology.Exchange) {
 		return
 	}
 	w.found = false
+	w.route.AnyKey = w.route.AnyKey && x.Type == "fanout"
 	if x.Memory != nil && x.Name != w.m.Released && w.hold(x) {
 		return
 	}
@@ -168,8 +171,7 @@ func (w *walk) take(t *matching.Target) {
 	w.found = true
 	if !t.Exchange {
 		w.route.Unroutable = false
-		w.route.add(t, &w.queues)
-		if w.v.Paces() {
+		if w.route.add(t, &w.queues) && w.v.Paces() {
 			w.pace(t.Name)
 		}
 		return
@@ -181,7 +183,7 @@ func (w *walk) take(t *matching.Target) {
 
 // pace adds a queue to Route.Paced if its policies set limits.
 func (w *walk) pace(name string) {
-	if q := w.v.Queue(name); q != nil && q.Paced() && !slices.Contains(w.route.Paced, q) {
+	if q := w.v.Queue(name); q != nil && q.Paced() {
 		w.route.Paced = append(w.route.Paced, q)
 	}
 }
@@ -189,22 +191,25 @@ func (w *walk) pace(name string) {
 // searchMax is the number of queues or exchanges from which a walk uses a map instead of a linear scan.
 const searchMax = 16
 
-func (r *Route) add(t *matching.Target, taken *map[uint64]struct{}) {
+// add puts a queue on the route, and reports whether it is new there.
+func (r *Route) add(t *matching.Target, taken *map[uint64]struct{}) bool {
 	id := queue.ID(t.Queue)
 	for i := range r.Groups {
 		g := &r.Groups[i]
 		if g.Group != t.Group {
 			continue
 		}
-		if !r.has(g, id, taken) {
-			g.Queues = append(g.Queues, id)
+		if r.has(g, id, taken) {
+			return false
 		}
-		return
+		g.Queues = append(g.Queues, id)
+		return true
 	}
 	if *taken != nil {
 		(*taken)[t.Queue] = struct{}{}
 	}
 	r.Groups = append(r.Groups, GroupQueues{Group: t.Group, Queues: []queue.ID{id}})
+	return true
 }
 
 // has reports whether a group's part of the route already contains a queue, and adds it to the map if one is in use.
