@@ -6,6 +6,7 @@ package routing
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/queue"
@@ -95,6 +96,10 @@ func Find(v *topology.VHost, x *topology.Exchange, m *Message) *Route {
 		next := w.pending[len(w.pending)-1]
 		w.pending = w.pending[:len(w.pending)-1]
 		w.visit(next)
+	}
+	if w.queues != nil && len(w.queues) <= reusedMax {
+		clear(w.queues)
+		queueSets.Put(w.queues)
 	}
 	return w.route
 }
@@ -191,6 +196,12 @@ func (w *walk) pace(name string) {
 // searchMax is the number of queues or exchanges from which a walk uses a map instead of a linear scan.
 const searchMax = 16
 
+// queueSets are empty maps for walk.queues. Growing a new one would be most of the work for a key that is used once.
+var queueSets = sync.Pool{New: func() any { return map[uint64]struct{}{} }}
+
+// reusedMax is the most queues of a map that is reused: every later walk has to clear all of its room.
+const reusedMax = 4096
+
 // add puts a queue on the route, and reports whether it is new there.
 func (r *Route) add(t *matching.Target, taken *map[uint64]struct{}) bool {
 	id := queue.ID(t.Queue)
@@ -218,16 +229,14 @@ func (r *Route) has(g *GroupQueues, id queue.ID, taken *map[uint64]struct{}) boo
 		if len(g.Queues) < searchMax {
 			return slices.Contains(g.Queues, id)
 		}
-		*taken = map[uint64]struct{}{}
+		*taken = queueSets.Get().(map[uint64]struct{})
 		for _, group := range r.Groups {
 			for _, q := range group.Queues {
 				(*taken)[uint64(q)] = struct{}{}
 			}
 		}
 	}
-	if _, has := (*taken)[uint64(id)]; has {
-		return true
-	}
+	before := len(*taken)
 	(*taken)[uint64(id)] = struct{}{}
-	return false
+	return len(*taken) == before
 }
