@@ -36,11 +36,14 @@ func files(t *testing.T, endings ...string) map[string]string {
 	return texts
 }
 
-// parse gives the syntax of Go files.
-func parse(t *testing.T) (positions *token.FileSet, syntax map[string]*ast.File) {
+// parse gives the syntax of the Go files that are wanted.
+func parse(t *testing.T, wanted func(path, text string) bool) (positions *token.FileSet, syntax map[string]*ast.File) {
 	t.Helper()
 	positions, syntax = token.NewFileSet(), map[string]*ast.File{}
 	for path, text := range files(t, ".go") {
+		if !wanted(path, text) {
+			continue
+		}
 		f, err := parser.ParseFile(positions, path, text, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
@@ -63,13 +66,11 @@ func TestTheTourNamesWhatExists(t *testing.T) {
 		t.Fatal(err)
 	}
 	names, packages := map[string]bool{}, map[string]bool{}
-	_, syntax := parse(t)
+	_, syntax := parse(t, func(path, _ string) bool { return !strings.HasSuffix(path, "_test.go") })
 	for path, f := range syntax {
-		if !strings.HasSuffix(path, "_test.go") {
-			base := filepath.Base(filepath.Dir(path))
-			packages[base] = true
-			addNames(names, base+".", f)
-		}
+		base := filepath.Base(filepath.Dir(path))
+		packages[base] = true
+		addNames(names, base+".", f)
 	}
 	for _, m := range filePath.FindAllStringSubmatch(string(tour), -1) {
 		if _, err := os.Stat(filepath.Join("..", m[1])); err != nil {
@@ -158,8 +159,16 @@ func TestRoomsHaveRules(t *testing.T) {
 
 // TestNothingOfOneMachineIsLeft: no path and no package registry of whoever wrote a file.
 func TestNothingOfOneMachineIsLeft(t *testing.T) {
-	leftover := regexp.MustCompile(`(?:^|[^\w./~*$}-])/(?:home|root|work|Users)/[\w.-]+|\b(?:proxy\.golang\.org|registry\.npmjs\.org|files\.pythonhosted\.org|repo1?\.maven\.apache\.org)\b`)
+	homes := []string{"/home/", "/root/", "/work/", "/Users/"}
+	registries := []string{"proxy.golang.org", "registry.npmjs.org", "files.pythonhosted.org", "repo.maven.apache.org", "repo1.maven.apache.org"}
+	oneOf := func(words []string) string {
+		return "(?:" + strings.ReplaceAll(strings.Join(words, "|"), ".", `\.`) + ")"
+	}
+	leftover := regexp.MustCompile(`(?:^|[^\w./~*$}-])` + oneOf(homes) + `[\w.-]+|\b` + oneOf(registries) + `\b`)
 	for path, text := range files(t, ".go", ".md", ".sh", ".yml", ".yaml", ".json", ".js", ".py", ".java", ".xml", ".conf", ".txt") {
+		if !slices.ContainsFunc(slices.Concat(homes, registries), func(word string) bool { return strings.Contains(text, word) }) {
+			continue // the expression is slow
+		}
 		if found := leftover.FindString(text); found != "" && path != "docs/docs_test.go" {
 			t.Errorf("%s: %q", path, found)
 		}
@@ -168,11 +177,10 @@ func TestNothingOfOneMachineIsLeft(t *testing.T) {
 
 // TestTestsDoNotSleep: they wait for what should happen, or drive a clock with synctest.
 func TestTestsDoNotSleep(t *testing.T) {
-	positions, syntax := parse(t)
-	for path, f := range syntax {
-		if !strings.HasSuffix(path, "_test.go") {
-			continue
-		}
+	positions, syntax := parse(t, func(path, text string) bool {
+		return strings.HasSuffix(path, "_test.go") && strings.Contains(text, "Sleep")
+	})
+	for _, f := range syntax {
 		ast.Inspect(f, func(n ast.Node) bool {
 			call, is := n.(*ast.CallExpr)
 			if !is {
