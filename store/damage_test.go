@@ -179,17 +179,28 @@ func read(t *testing.T, fs vfs.FS, name string) []byte {
 // number is how Pebble calls a file.
 func number(file string) string { return strings.TrimSuffix(path.Base(file), path.Ext(file)) }
 
+var flushedOnce *vfs.MemFS
+
+// flushed gives a copy of a closed directory whose values are all in tables and blob files.
+func flushed(t *testing.T) (whole *vfs.MemFS, count int, value func(int) string) {
+	t.Helper()
+	count, value = 2000, func(i int) string { return strings.Repeat(fmt.Sprintf("%06d", i), 500) }
+	if flushedOnce == nil {
+		fs := vfs.NewCrashableMem()
+		s := openAt(t, fs)
+		for i := range count {
+			s.set(t, fmt.Sprintf("x%06d", i), value(i))
+		}
+		must(t, s.DB.Flush())
+		must(t, s.Close())
+		flushedOnce = fs
+	}
+	return copyOf(flushedOnce), count, value
+}
+
 // TestAFlippedByteInATableIsFound: reading what lies there says file and block, and everything else is read as before.
 func TestAFlippedByteInATableIsFound(t *testing.T) {
-	whole := vfs.NewCrashableMem()
-	s := openAt(t, whole)
-	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%06d", i), 500) }
-	const count = 2000
-	for i := range count {
-		s.set(t, fmt.Sprintf("x%06d", i), value(i))
-	}
-	must(t, s.DB.Flush())
-	must(t, s.Close())
+	whole, count, value := flushed(t)
 	for _, ending := range []string{".sst", ".blob"} {
 		files := filesOf(t, whole, ending)
 		if len(files) == 0 {
@@ -247,7 +258,7 @@ func TestAMissingBlobFileIsReportedAtTheStart(t *testing.T) {
 
 // TestDamageInALargeValueIsFoundAtOnce: a search for the bit that was flipped would take minutes.
 func TestDamageInALargeValueIsFoundAtOnce(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := realFiles(t)
 	s := openAt(t, fs)
 	large := make([]byte, 16<<20)
 	for i := range large {
@@ -273,15 +284,7 @@ func TestDamageInALargeValueIsFoundAtOnce(t *testing.T) {
 // TestAFileThatIsWrittenAnew: values that nobody needs any more make Pebble write the rest of their file anew. If some of that is damaged, the
 // rest goes on being served from the old file.
 func TestAFileThatIsWrittenAnew(t *testing.T) {
-	whole := vfs.NewCrashableMem()
-	s := openAt(t, whole)
-	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%06d", i), 500) }
-	const count = 2000
-	for i := range count {
-		s.set(t, fmt.Sprintf("x%06d", i), value(i))
-	}
-	must(t, s.DB.Flush())
-	must(t, s.Close())
+	whole, count, value := flushed(t)
 	for _, damaged := range []bool{false, true} {
 		fs := copyOf(whole)
 		if damaged {
@@ -391,15 +394,7 @@ func TestVerifyNamesEveryDamagedFile(t *testing.T) {
 
 // TestASectorThatCannotBeRead is damage like any other: what lies elsewhere is served, and nothing ends the process.
 func TestASectorThatCannotBeRead(t *testing.T) {
-	whole := vfs.NewCrashableMem()
-	s := openAt(t, whole)
-	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%06d", i), 500) }
-	const count = 2000
-	for i := range count {
-		s.set(t, fmt.Sprintf("x%06d", i), value(i))
-	}
-	must(t, s.DB.Flush())
-	must(t, s.Close())
+	whole, count, value := flushed(t)
 	for _, ending := range []string{".sst", ".blob"} {
 		name := filesOf(t, whole, ending)[0]
 		info, err := whole.Stat(name)

@@ -13,6 +13,12 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
+// realFiles changes to an empty directory. It is for tests that write many megabytes: a file in memory grows byte by byte.
+func realFiles(t *testing.T) vfs.FS {
+	t.Chdir(t.TempDir())
+	return vfs.Default
+}
+
 // openInTime opens a directory whose clock stands still until pass is called.
 func openInTime(t *testing.T, fs vfs.FS) (s *Store, pass func(time.Duration)) {
 	t.Helper()
@@ -34,7 +40,7 @@ func TestMemtablesGrowWithTheRate(t *testing.T) {
 		"at once":         {},
 		"a large backlog": {pause: 50 * time.Millisecond, stored: 100 << 30},
 	} {
-		s, pass := openInTime(t, vfs.NewMem())
+		s, pass := openInTime(t, realFiles(t))
 		s.Reclaim(c.stored)
 		most := int64(0)
 		for i := range written / value {
@@ -90,7 +96,7 @@ func (s *Store) empty(t *testing.T) {
 
 func TestSpaceIsCountedAndGivenBackAfterARestart(t *testing.T) {
 	const stored = 2 * reclaimLeast
-	fs := vfs.NewMem()
+	fs := realFiles(t)
 	s := openAt(t, fs)
 	s.fill(t, stored)
 	must(t, s.Close())
@@ -109,7 +115,7 @@ func TestSpaceIsCountedAndGivenBackAfterARestart(t *testing.T) {
 
 // Logs that are kept for reuse take space that no compaction frees.
 func TestSpareLogsCauseNoFlush(t *testing.T) {
-	s, _ := openInTime(t, vfs.NewMem())
+	s, _ := openInTime(t, realFiles(t))
 	defer func() { must(t, s.Close()) }()
 	from, to := keys.Groups()
 	until(t, "there are large spare logs", func() bool {
@@ -128,7 +134,7 @@ func TestSpareLogsCauseNoFlush(t *testing.T) {
 
 // TestLittleSpaceIsGivenBackWhenAskedFor, also if it was removed before a restart.
 func TestLittleSpaceIsGivenBackWhenAskedFor(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := realFiles(t)
 	s := openAt(t, fs)
 	s.fill(t, reclaimLeast/4)
 	must(t, s.DB.Flush())
