@@ -126,7 +126,7 @@ func TestLargeEntriesAreSentAFewAtATime(t *testing.T) {
 }
 
 func sendLargeEntries(t *testing.T, flight int64, size, most int) {
-	p := ledByTheFirstWith(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30, FlightBytes: flight})
+	p := ledOnRealFiles(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30, FlightBytes: flight})
 	s := p.stage
 	for _, a := range s.actors {
 		a.machine.over() // it need not keep copies

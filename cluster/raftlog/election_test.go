@@ -225,8 +225,21 @@ func ledByTheFirst(t *testing.T) *play {
 
 func ledByTheFirstWith(t *testing.T, o Options) *play {
 	t.Helper()
+	return ledByTheFirstOn(t, newStage(o, newHistory()))
+}
+
+// ledOnRealFiles is for tests that write megabytes and crash no node: a file in memory grows byte by byte, and is copied whole at each sync.
+func ledOnRealFiles(t *testing.T, o Options) *play {
+	t.Helper()
+	s := newStage(o, newHistory())
+	s.dir = t.TempDir()
+	return ledByTheFirstOn(t, s)
+}
+
+func ledByTheFirstOn(t *testing.T, s *stage) *play {
+	t.Helper()
 	ids := []uint64{1, 2, 3}
-	p := &play{t: t, stage: newStage(o, newHistory())}
+	p := &play{t: t, stage: s}
 	for _, id := range ids {
 		p.stage.add(id, ids)
 	}

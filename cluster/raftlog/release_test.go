@@ -107,7 +107,7 @@ func TestAnEntryRotsThatAMemberLacks(t *testing.T) {
 	}{"the last that it has": {0, false}, "one that it lacks": {2, false}, "two members, the last that it has": {0, true}, "two members": {2, true}} {
 		t.Run(name, func(t *testing.T) {
 			seeded(t, 1)
-			p := ledByTheFirstWith(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
+			p := ledOnRealFiles(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
 			leader, late := p.stage.actors[1], p.stage.actors[3]
 			for seq := range uint64(6) {
 				if seq == 1 {

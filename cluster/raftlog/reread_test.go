@@ -11,7 +11,7 @@ import (
 // TestALargeEntryIsReadOnceWhileItTravels to a member that has missed it, and then leaves the memory.
 func TestALargeEntryIsReadOnceWhileItTravels(t *testing.T) {
 	const size = 2 * recentBytes
-	b := &backlog{play: ledByTheFirstWith(t, Options{}), seq: 1}
+	b := &backlog{play: ledOnRealFiles(t, Options{}), seq: 1}
 	leader := b.stage.actors[1]
 	b.cut([]uint64{3}, true)
 	must(t, b.stage.lost(3))

@@ -19,7 +19,11 @@ type backlog struct {
 // newBacklog writes so many batches that stay. Later ones are dead at once.
 func newBacklog(t *testing.T, live, size int) *backlog {
 	t.Helper()
-	b := &backlog{play: ledByTheFirstWith(t, Options{SnapshotBytes: 1000, GarbageBytes: 1000}), size: size}
+	led := ledByTheFirstWith
+	if live*size > 1<<20 {
+		led = ledOnRealFiles
+	}
+	b := &backlog{play: led(t, Options{SnapshotBytes: 1000, GarbageBytes: 1000}), size: size}
 	for _, a := range b.stage.actors {
 		a.machine.backlog = live
 	}
@@ -110,7 +114,7 @@ func TestFollowersKeepWhatOneLacks(t *testing.T) {
 // passingThrough is a group with the usual options that has written 6 MiB, of which next to nothing lives.
 func passingThrough(t *testing.T) *backlog {
 	t.Helper()
-	b := &backlog{play: ledByTheFirstWith(t, Options{}), size: 8 << 10}
+	b := &backlog{play: ledOnRealFiles(t, Options{}), size: 8 << 10}
 	for _, a := range b.stage.actors {
 		a.machine.backlog = 1
 	}
@@ -167,7 +171,7 @@ func TestALongTransferIsTheOnlyOne(t *testing.T) {
 
 // TestCatchingUpLeavesRoomForOthers: however many answers of a member that lags wait, a round reads little for it.
 func TestCatchingUpLeavesRoomForOthers(t *testing.T) {
-	p := ledByTheFirstWith(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
+	p := ledOnRealFiles(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
 	s, leader := p.stage, p.stage.actors[1]
 	for _, a := range s.actors {
 		a.machine.over() // it need not keep copies

@@ -29,7 +29,8 @@ type stage struct {
 	links   map[[2]uint64]*link
 	looks   func(*actor) // called after each pass of a worker
 	planted bugs
-	streams int // that arrived
+	streams int    // that arrived
+	dir     string // if set, the nodes use real files in it, of which a crash loses nothing
 
 	moved chan struct{} // one place
 	mu    sync.Mutex    // guards what follows
@@ -150,9 +151,13 @@ func (a *actor) start() error {
 		a.stage.fatal = errors.Join(a.stage.fatal, fmt.Errorf("node %d: %w", a.id, err))
 	}
 	var err error
-	a.space = &smallDisk{FS: errorfs.Wrap(a.disk, a.hang)}
+	disk, dir := vfs.FS(a.disk), "data"
+	if a.stage.dir != "" {
+		disk, dir = vfs.Default, vfs.Default.PathJoin(a.stage.dir, fmt.Sprint(a.id))
+	}
+	a.space = &smallDisk{FS: errorfs.Wrap(disk, a.hang)}
 	a.space.free.Store(1 << 40)
-	a.store, err = store.Open("data", store.Options{FS: a.space, CacheBytes: 128 << 10, Fatal: fatal})
+	a.store, err = store.Open(dir, store.Options{FS: a.space, CacheBytes: 128 << 10, Fatal: fatal})
 	if err != nil {
 		return err
 	}
