@@ -126,6 +126,9 @@ const (
 	slowName = 20 * time.Microsecond
 )
 
+// searchTime is the most that one search counts for. Its steps are limited, so a longer one means that the process has paused.
+const searchTime = 50 * time.Millisecond
+
 // ErrSlow is returned for a pattern that is too slow for the names it will be matched against.
 var ErrSlow = errors.New("too slow")
 
@@ -140,14 +143,15 @@ func (p *Pattern) Precompute(names iter.Seq[string]) (forget func(), err error) 
 			}
 		}
 	}
-	began := time.Now()
+	var spent time.Duration
 	for name := range names {
+		began := time.Now()
 		found, decided := p.search(name)
+		spent += min(time.Since(began), searchTime)
 		if _, known := p.answers.LoadOrStore(name, found); !known {
 			p.precomputed.Add(1)
 			asked = append(asked, name)
 		}
-		spent := time.Since(began)
 		if !decided || spent > slowTime && spent/time.Duration(len(asked)+1) > slowName {
 			forget()
 			return func() {}, fmt.Errorf("%w: the pattern %s takes too long for the name %q; write it without nested repetitions", ErrSlow, p.text, name)

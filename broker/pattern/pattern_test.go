@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // TestWhatPatternsMean: names that have the pattern stand before the bar, others behind it. The answers are PCRE's.
@@ -190,4 +192,17 @@ func TestCharactersByNumberAsTheFirstReleaseTookThem(t *testing.T) {
 	if !p.Match(`ä队列\u0061`) || p.Match(`äu4\u0061`) || p.Match(`ä队列\a`) {
 		t.Errorf("%s does not mean what it did", p)
 	}
+}
+
+// TestAPauseIsNotThePatternsFault: a busy machine must not refuse a harmless policy.
+func TestAPauseIsNotThePatternsFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		forget, err := Stored("^orders").Precompute(func(yield func(string) bool) {
+			time.Sleep(2 * slowTime)
+			yield("orders")
+		})
+		if forget(); err != nil {
+			t.Error(err)
+		}
+	})
 }
