@@ -19,6 +19,8 @@ MODULES := $(dir $(wildcard go.mod compat-tests/*/go.mod))
 RACE = $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race)
 # Else each test binary sleeps for a second before it ends.
 export GORACE ?= atexit_sleep_ms=0
+# Else the detector maps new pages for each large allocation. Whole brokers keep that, since they measure their memory.
+test-packages test-long: GORACE += clear_shadow_mmap_threshold=67108864
 
 .PHONY: help build run test test-packages test-program test-long test-encrypted test-32 test-whole nightly sim sim-cluster cluster cluster-test balancer-test upgrade-test directory history check-history power-test torture deadletters moves disk bench-peers bench-disk bench-memory bench-pages bench-operators bench-zones bench-neighbours bench-encryption race vet portable lint lint-page vulncheck page-test page-pictures page-speed bench fuzz compat compat-projects compat-cluster compat-containers compat-reference generate clean
 
@@ -51,10 +53,14 @@ test-packages:
 test-program:
 	$(GO) test $(RACE) -short -timeout 20m ./cmd/warren
 
-## test-long: the packages' tests in their full length
+# The names of the tests that ask for testing.Short, between bars. A test in docs sees to it that nothing else asks.
+SHORTENED = $$(find . -name '.?*' -prune -o -name '*_test.go' -exec \
+	awk -F'[ (]' '/^func /{ name = $$2 } /testing\.Short\(/{ print name }' {} + | paste -sd'|' -)
+
+## test-long: those tests of the packages that test shortens or leaves out, in their full length
 test-long:
-	$(GO) test $(RACE) -timeout 40m $(OTHERS)
-	$(GO) test -timeout 40m $(MACHINE)
+	$(GO) test $(RACE) -timeout 40m -run "^($(SHORTENED))\$$" $(OTHERS)
+	$(GO) test -timeout 40m -run "^($(SHORTENED))\$$" $(MACHINE)
 
 # Go's cache of results does not see a variable that is read before the tests begin: it would answer with that of test-long.
 ## test-encrypted: the broker's tests in encrypted vhosts
@@ -104,7 +110,7 @@ balancer-test:
 	$(GO) test -run 'TestBalancers$$' -v -count=1 -timeout 10m ./cmd/warren
 
 ## nightly: every long test in its long form, one after another, for hours
-nightly: portable test-32 test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
+nightly: portable test-32 test-packages test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
 	$(MAKE) check-history HISTORY="60m 120m"
 	$(MAKE) power-test POWER=2m DRIVES="ext4 ext4,data=writeback,nodelalloc xfs btrfs"
 	$(MAKE) fuzz FUZZTIME=2m

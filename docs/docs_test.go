@@ -198,3 +198,20 @@ func TestTestsDoNotSleep(t *testing.T) {
 		})
 	}
 }
+
+// TestOnlyTestsAskForShort, and no helper: make test-long runs the tests in which it finds the question.
+func TestOnlyTestsAskForShort(t *testing.T) {
+	const question = "testing.Short" + "("
+	for path, text := range files(t, ".go") {
+		if filepath.Dir(path) == "cmd/warren" || strings.HasPrefix(path, "compat-tests/") { // these run whole
+			continue
+		}
+		inTest := false
+		for i, line := range strings.Split(text, "\n") {
+			inTest = strings.HasPrefix(line, "func Test") && !strings.HasPrefix(line, "func TestMain(") || inTest && line != "}"
+			if !inTest && strings.Contains(line, question) {
+				t.Errorf("%s:%d: the long form would never run: ask in the test itself", path, i+1)
+			}
+		}
+	}
+}

@@ -52,17 +52,13 @@ func copyOf(fs *vfs.MemFS) *vfs.MemFS {
 	return fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 }
 
-// every is how many bytes lie between two that are flipped.
-func every() int64 {
-	if testing.Short() {
-		return 7
-	}
-	return 1
-}
-
 // TestAFlippedByteInTheLogIsFound, wherever it is: also in the last record, behind which nothing says that it was synced.
 // The directory stays as it was, so that a copy of the file can be put back.
 func TestAFlippedByteInTheLogIsFound(t *testing.T) {
+	every := int64(1) // bytes from one that is flipped to the next
+	if testing.Short() {
+		every = 7
+	}
 	whole := vfs.NewCrashableMem()
 	s := openAt(t, whole)
 	for i := range 5 {
@@ -77,7 +73,7 @@ func TestAFlippedByteInTheLogIsFound(t *testing.T) {
 		if last.Damage != nil || last.Records < 5 {
 			t.Fatalf("%s: %+v", end, last)
 		}
-		for at := int64(0); at < last.Whole; at += every() {
+		for at := int64(0); at < last.Whole; at += every {
 			damaged := copyOf(fs)
 			flip(t, damaged, last.Path, at, 1<<(at%8))
 			s, err := Open("data", Options{FS: damaged})
