@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/benbjohnson/immutable"
@@ -54,9 +55,6 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	}
 	b := builder{next: &next, vhosts: map[string]*VHost{}, node: node, stale: map[string][]policyChange{}, newVHosts: map[string]bool{}}
 	parsed := parseChanges(e.Changes)
-	if slices.ContainsFunc(parsed, parsedKV.affectsLimits) {
-		next.Turn = e.Revision
-	}
 	for _, kv := range slices.Backward(parsed) { // remove an object before those it refers to
 		if kv.Value == nil {
 			b.remove(kv)
@@ -81,6 +79,9 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 			next.vhosts = next.vhosts.Set(name, v)
 		}
 	}
+	if slices.ContainsFunc(parsed, func(kv parsedKV) bool { return kv.affectsLimits(c, &next) }) {
+		next.Turn = e.Revision
+	}
 	b.change.Catalog = &next
 	return b.change, nil
 }
@@ -92,9 +93,30 @@ type parsedKV struct {
 	names   []string
 }
 
-// affectsLimits reports whether the pair is of a kind that can carry limits.
-func (kv parsedKV) affectsLimits() bool {
-	return slices.Contains([]string{sectionUser, sectionVHost, sectionPolicy, sectionOperator}, kv.section)
+// affectsLimits reports whether the pair may have changed one of OwnLimits. A policy without limits can displace one that has some.
+func (kv parsedKV) affectsLimits(before, after *Catalog) bool {
+	had, paced := kv.limitsIn(before)
+	has, paces := kv.limitsIn(after)
+	return paced || paces || !maps.Equal(had, has) && slices.ContainsFunc(OwnLimits(), func(name string) bool {
+		old, was := had[name]
+		limit, is := has[name]
+		return old != limit || was != is
+	})
+}
+
+// limitsIn returns the limits of the pair's user or vhost, and whether that vhost Paces. Pairs that cannot carry limits have neither.
+func (kv parsedKV) limitsIn(c *Catalog) (limits map[string]int64, paces bool) {
+	switch kv.section {
+	case sectionUser:
+		if u := c.User(kv.names[0]); u != nil {
+			return u.Limits, false
+		}
+	case sectionVHost, sectionPolicy, sectionOperator:
+		if v := c.VHost(kv.names[0]); v != nil {
+			return v.Limits, v.paces
+		}
+	}
+	return nil, false
 }
 
 // detectRecreated reports a user or vhost of c as deleted if its pair was created after c: a lagging watch does not deliver the deletion.

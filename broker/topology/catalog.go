@@ -24,7 +24,7 @@ import (
 type Catalog struct {
 	Revision int64 // includes all changes up to this revision
 	Newest   int64 // revision of the newest pair, which may be below Revision
-	Turn     int64 // revision of the last change to a user, vhost or policy
+	Turn     int64 // revision of the last change that may affect OwnLimits
 	vhosts   *immutable.SortedMap[string, *VHost]
 	users    *immutable.SortedMap[string, *User]
 	globals  *immutable.SortedMap[string, *Parameter]

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"encoding/json"
 	"strconv"
 	"testing"
 )
@@ -45,6 +46,46 @@ func TestAPermissionCostsTheSameAmongManyQueues(t *testing.T) {
 	}
 	if many := testing.AllocsPerRun(5, permit); many > 2*few {
 		t.Errorf("%v allocations among %d queues, %v without them", many, queues, few)
+	}
+}
+
+// TestOnlyAChangeOfLimitsIsATurn: at a new Turn all connections read their limits again, and definitions bring thousands of users.
+func TestOnlyAChangeOfLimitsIsATurn(t *testing.T) {
+	w := newWorld(t)
+	turn := w.Catalog().Turn
+	check := func(what string, wanted bool) {
+		t.Helper()
+		if got := w.Catalog().Turn != turn; got != wanted {
+			t.Errorf("%s: a new Turn is %v", what, got)
+		}
+		turn = w.Catalog().Turn
+	}
+	for _, section := range []string{sectionUser, sectionVHost} {
+		put := func(limits string, wanted bool) {
+			w.write(key(section, "a"), `{"limits":{`+limits+`}}`)
+			check(section+" "+limits, wanted)
+		}
+		put(``, false)
+		put(`"max-connections":1`, false)
+		put(`"max-stored-bytes":0`, true)
+		put(``, true)
+		put(`"max-deliver-rate":1`, true)
+		put(`"max-deliver-rate":2`, true)
+		put(`"max-deliver-rate":2`, false)
+	}
+	_, err := w.DeleteUser(ctx, "a")
+	w.must(err)
+	check("deleting a user with limits", true)
+	for _, operator := range []bool{false, true} {
+		put := func(name, setting string, wanted bool) {
+			_, err := w.PutPolicy(ctx, "/", name, operator, PolicyWish{Pattern: "", Definition: map[string]any{setting: json.Number("1")}})
+			w.must(err)
+			check("policy "+name+" with "+setting, wanted)
+		}
+		put("b", "max-length", false)
+		put("b", "max-deliver-rate", true)
+		put("a", "max-length", true) // it takes precedence
+		put("b", "max-length", true)
 	}
 }
 
