@@ -91,22 +91,25 @@ func (p Principal) AuthorizeTopic(c *topology.Catalog, vhost string, o topology.
 }
 
 // MayEnter reports whether the user has access to the vhost.
-func (p Principal) MayEnter(c *topology.Catalog, vhost string) bool { return p.Enter(c, vhost) == nil }
+func (p Principal) MayEnter(c *topology.Catalog, vhost string) bool { return p.enter(c, vhost) == nil }
 
 // Enter returns an error if the user has no access to the vhost.
 func (p Principal) Enter(c *topology.Catalog, vhost string) *protocol.Error {
-	v := c.VHost(vhost)
-	err := ErrRefused
-	switch {
+	if err := p.enter(c, vhost); err != nil {
+		return p.outside(vhost, err)
+	}
+	return nil
+}
+
+func (p Principal) enter(c *topology.Catalog, vhost string) error {
+	switch v := c.VHost(vhost); {
 	case v == nil:
 	case p.operator || p.InCatalog() && v.Permission(p.user) != nil:
 		return nil
 	case !p.InCatalog():
-		if err = p.rights.ask(Question{VHost: vhost}); err == nil {
-			return nil
-		}
+		return p.rights.ask(Question{VHost: vhost})
 	}
-	return p.outside(vhost, err)
+	return ErrRefused
 }
 
 // Outside returns the error for a user without access to the vhost.

@@ -37,9 +37,14 @@ func (q *request) listUsers() (*api.Answer, error) {
 
 func (q *request) listIdleUsers() (*api.Answer, error) {
 	var idle []api.Object
-	vhosts := slices.Collect(q.Catalog.VHosts)
+	permitted := map[string]bool{}
+	for v := range q.Catalog.VHosts {
+		for p := range v.Permissions {
+			permitted[p.User] = true
+		}
+	}
 	for u := range q.Catalog.Users {
-		if !slices.ContainsFunc(vhosts, func(v *topology.VHost) bool { return v.Permission(u.Name) != nil }) {
+		if !permitted[u.Name] {
 			idle = append(idle, userObject(u))
 		}
 	}

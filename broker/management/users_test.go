@@ -135,3 +135,29 @@ func TestAChangeOfOnePartUndoesNoOther(t *testing.T) {
 		}
 	}
 }
+
+func TestUsersWithoutPermissionsInAnyVHostAreListed(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/vhosts/other", "{}")
+	w.user("idle")
+	w.user("tenant")
+	w.permit("tenant", "other")
+	if got := w.do(200, "GET", "/users/without-permissions?columns=name", "").body; got != `[{"name":"idle"}]` {
+		t.Error(got)
+	}
+}
+
+func TestTheVHostsOfOthersCostAUserNoAllocations(t *testing.T) {
+	const others = 300
+	w := newWorld(t)
+	w.user("tenant", "management")
+	w.permit("tenant", "/")
+	list := func() { w.as("tenant", "GET", "/vhosts", "") }
+	few := testing.AllocsPerRun(5, list)
+	for i := range others {
+		w.do(201, "PUT", fmt.Sprint("/vhosts/", i), "{}")
+	}
+	if many := testing.AllocsPerRun(5, list); many > few+others {
+		t.Errorf("%v allocations among %d vhosts, %v without them", many, others, few)
+	}
+}

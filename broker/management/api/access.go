@@ -121,17 +121,15 @@ func (q *Request) vhost(name string, n Need) (*topology.VHost, *Failure) {
 	switch {
 	case v == nil:
 		return nil, ErrNotFound
-	case !q.sees(name, n):
+	case !q.seesAll(n) && !q.Principal.MayEnter(q.Catalog, name):
 		return nil, errHidden
 	}
 	return v, nil
 }
 
-// sees reports whether the user may see a vhost. Administrators see all vhosts, other users those they have access to. Monitoring users see
-// the rest only with VHostMonitor: their existence and resource usage, but not their contents.
-func (q *Request) sees(vhost string, n Need) bool {
-	return q.Administrates() || n == VHostMonitor && q.Monitors() || q.Principal.MayEnter(q.Catalog, vhost)
-}
+// seesAll reports whether the user may see vhosts without having access to them. Administrators do. Monitoring users do only with
+// VHostMonitor: they see their existence and resource usage, but not their contents.
+func (q *Request) seesAll(n Need) bool { return q.Administrates() || n == VHostMonitor && q.Monitors() }
 
 // Administrates reports whether the user is an administrator.
 func (q *Request) Administrates() bool { return q.Principal.HasTag(q.Catalog, TagAdministrator) }
@@ -160,8 +158,9 @@ func (q *Request) VHosts(n Need) ([]*topology.VHost, error) {
 
 // Visible returns the vhosts that the user may see, sorted by name.
 func (q *Request) Visible(n Need) (list []*topology.VHost) {
+	all := q.seesAll(n)
 	for v := range q.Catalog.VHosts {
-		if q.sees(v.Name, n) {
+		if all || q.Principal.MayEnter(q.Catalog, v.Name) {
 			list = append(list, v)
 		}
 	}
