@@ -23,7 +23,7 @@ type Registry struct {
 	mu       sync.Mutex
 	arriving map[*Session]struct{} // not open yet
 	from     map[string]int        // connections by source address, including arriving ones
-	open     map[*Session]struct{}
+	open     map[uint64]*Session   // by ID
 	leaving  map[*Session]struct{} // ended, and holding only their sockets
 	here     counts
 	channels int             // of all connections
@@ -35,7 +35,7 @@ type Registry struct {
 // NewRegistry makes an empty registry.
 func NewRegistry(limit int) *Registry {
 	return &Registry{
-		Limit: limit, Board: stats.NewBoard(), arriving: map[*Session]struct{}{}, open: map[*Session]struct{}{},
+		Limit: limit, Board: stats.NewBoard(), arriving: map[*Session]struct{}{}, open: map[uint64]*Session{},
 		leaving: map[*Session]struct{}{}, here: newCounts(), from: map[string]int{},
 	}
 }
@@ -105,7 +105,7 @@ func (g *Registry) admit(c *topology.Catalog, s *Session, vhost string) (limited
 		}
 	}
 	delete(g.arriving, s)
-	g.open[s] = struct{}{}
+	g.open[s.id] = s
 	g.count(ofVHost, vhost, 1)
 	g.count(ofUser, user, 1)
 	s.entered = vhost
@@ -120,10 +120,10 @@ func (g *Registry) leave(s *Session) {
 	g.leaving[s] = struct{}{}
 	delete(g.arriving, s)
 	g.leaveSource(s)
-	if _, is := g.open[s]; !is {
+	if g.open[s.id] != s {
 		return
 	}
-	delete(g.open, s)
+	delete(g.open, s.id)
 	g.Board.Churn.ConnectionsClosed.Add(1)
 	g.count(ofVHost, s.entered, -1)
 	g.count(ofUser, s.principal.Name(), -1)
@@ -169,7 +169,7 @@ func (g *Registry) Volume() Volume {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v := g.passed
-	for s := range g.open {
+	for _, s := range g.open {
 		v.add(s)
 	}
 	for s := range g.leaving {
@@ -231,11 +231,18 @@ func (g *Registry) closeChannels(s *Session, n int) {
 // Each visits the open connections, in no order.
 func (g *Registry) Each(visit func(*Session)) {
 	g.mu.Lock()
-	list := slices.AppendSeq(make([]*Session, 0, len(g.open)), maps.Keys(g.open))
+	list := slices.AppendSeq(make([]*Session, 0, len(g.open)), maps.Values(g.open))
 	g.mu.Unlock()
 	for _, s := range list {
 		visit(s)
 	}
+}
+
+// Find returns the open connection with an ID, nil if there is none.
+func (g *Registry) Find(id uint64) *Session {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.open[id]
 }
 
 // Close closes all connections and rejects new ones. Open connections are sent the reason; those in the handshake are aborted.
@@ -253,7 +260,7 @@ func (g *Registry) Close(refusal *protocol.Error) {
 // Abort aborts all connections, whatever they are waiting for.
 func (g *Registry) Abort() {
 	g.mu.Lock()
-	all := slices.Concat(slices.Collect(maps.Keys(g.arriving)), slices.Collect(maps.Keys(g.open)), slices.Collect(maps.Keys(g.leaving)))
+	all := slices.Concat(slices.Collect(maps.Keys(g.arriving)), slices.Collect(maps.Values(g.open)), slices.Collect(maps.Keys(g.leaving)))
 	g.mu.Unlock()
 	for _, s := range all {
 		s.Abort()

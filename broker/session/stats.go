@@ -310,6 +310,9 @@ func (s *Session) Traffic() Traffic {
 // Name returns the connection's name: its remote and local address.
 func (s *Session) Name() string { return s.name }
 
+// VHost returns the vhost of an open connection.
+func (s *Session) VHost() string { return s.entered }
+
 // ChannelInfo describes a channel.
 type ChannelInfo struct {
 	Number                 uint16

@@ -105,10 +105,8 @@ func (s *API) refsHere(_ context.Context, asked sessionsAsked) ([]objectRef, err
 
 // objectsHere describes connections and channels of this node, in the requested order. One that has closed has only its name and node.
 func (s *API) objectsHere(_ context.Context, asked objectsAsked) ([]api.Object, error) {
-	open := map[uint64]*session.Session{}
-	s.Registry.Each(func(c *session.Session) { open[c.Info().ID] = c })
 	ages := history.AgesOf(asked.Query)
-	return api.Each(asked.Places, func(p objectRef) api.Object { return s.objectOf(&p, open[p.Session], ages) }), nil
+	return api.Each(asked.Places, func(p objectRef) api.Object { return s.objectOf(&p, s.Registry.Find(p.Session), ages) }), nil
 }
 
 func (s *API) objectOf(p *objectRef, c *session.Session, a history.Ages) api.Object {
@@ -203,15 +201,13 @@ type owner struct {
 
 // ownersHere returns the owners of this node's connections, by session ID.
 func (s *API) ownersHere(_ context.Context, ids []uint64) (map[uint64]owner, error) {
-	wanted, all := map[uint64]bool{}, map[uint64]owner{}
+	all := map[uint64]owner{}
 	for _, id := range ids {
-		wanted[id] = true
-	}
-	s.Registry.Each(func(c *session.Session) {
-		if i := c.Info(); wanted[i.ID] {
+		if c := s.Registry.Find(id); c != nil {
+			i := c.Info()
 			host, port := cluster.HostPort(i.Peer)
-			all[i.ID] = owner{i.Name, host, port, i.User}
+			all[id] = owner{i.Name, host, port, i.User}
 		}
-	})
+	}
 	return all, nil
 }

@@ -125,7 +125,7 @@ func (s *Sampler) Sample(ctx context.Context) {
 		})
 	}
 	board := s.self.Registry.Board
-	traffic := s.traffic()
+	traffic := s.traffic(nil)
 	octets := octetsByVHost(traffic)
 	s.vhostCounts.Sample(now, func(record func(string, []int64)) {
 		board.VHosts(func(name string, c stats.Counts) {
@@ -150,9 +150,13 @@ func (s *Sampler) Sample(ctx context.Context) {
 	s.sampleNode(now)
 }
 
-// traffic returns the counters of the open connections.
-func (s *Sampler) traffic() (all []session.Traffic) {
-	s.self.Registry.Each(func(open *session.Session) { all = append(all, open.Traffic()) })
+// traffic returns the counters of the open connections to some vhosts, or to all if vhosts is nil.
+func (s *Sampler) traffic(vhosts map[string]bool) (all []session.Traffic) {
+	s.self.Registry.Each(func(open *session.Session) {
+		if vhosts == nil || vhosts[open.VHost()] {
+			all = append(all, open.Traffic())
+		}
+	})
 	return all
 }
 

@@ -104,7 +104,11 @@ func (s *Sampler) objectTotals(asked *shareAsked) api.Object {
 
 // vhostsHere returns this node's statistics for vhosts.
 func (s *Sampler) vhostsHere(_ context.Context, asked namesAsked) ([]api.Object, error) {
-	octets, ages := octetsByVHost(s.traffic()), AgesOf(asked.Query)
+	wanted := map[string]bool{}
+	for _, name := range asked.Names {
+		wanted[name[0]] = true
+	}
+	octets, ages := octetsByVHost(s.traffic(wanted)), AgesOf(asked.Query)
 	return api.Each(asked.Names, func(name [2]string) api.Object { return s.vhost(name[0], octets, ages) }), nil
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/management/history"
-	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -36,12 +35,11 @@ func (s *API) queuesHere(ctx context.Context, asked queuesAsked) (map[uint64]api
 	queues := s.QueuesByID(asked.IDs)
 	objects := map[uint64]api.Object{}
 	numbers := s.askQueueNumbers(ctx, queues, asked.Detail)
-	sessions := s.owners(queues)
 	for _, q := range queues {
 		if n, known := numbers[q.ID]; known {
 			o := api.Object{"node": s.Node}
 			s.describe(o, q, &n, asked.Detail, history.AgesOf(asked.Query))
-			addOwner(o, q, sessions)
+			s.addOwner(o, q)
 			if q.Type != classicType {
 				o["leader"] = s.Node
 			}
@@ -69,7 +67,7 @@ func (s *API) describe(o api.Object, q *topology.Queue, n *queueNumbers, detail 
 }
 
 // describeAll adds the statistics from the queues' leaders to queue objects, asking each node once. Objects whose nodes do not answer stay unchanged.
-func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, detail int, sessions map[uint64]session.Info) {
+func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, detail int) {
 	s, a := q.API, history.AgesOf(q.HTTP.URL.RawQuery)
 	s.Nodes.AwaitThaw(q.Context())
 	led := s.Groups()
@@ -83,7 +81,7 @@ func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, de
 		}
 		s.describe(objects[i], one, &n, detail, a)
 		if detail != onlyCounts {
-			addOwner(objects[i], one, sessions)
+			s.addOwner(objects[i], one)
 		}
 	}
 	lives := s.Others()

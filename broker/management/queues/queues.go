@@ -9,7 +9,6 @@ package queues
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/warrenmq/warren/broker/browse"
@@ -20,7 +19,6 @@ import (
 	"github.com/warrenmq/warren/broker/management/fields"
 	"github.com/warrenmq/warren/broker/management/history"
 	"github.com/warrenmq/warren/broker/queue"
-	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -116,12 +114,12 @@ func (s *API) List(asked *api.Request, queues []*topology.Queue, names []string)
 		}
 		switch {
 		case !bare:
-			q.describeAll(out, part, inList, q.owners(part))
+			q.describeAll(out, part, inList)
 			for _, o := range out {
 				dropNull(o, "head_message_timestamp")
 			}
 		case totals:
-			q.describeAll(out, part, onlyCounts, nil)
+			q.describeAll(out, part, onlyCounts)
 		}
 		return out
 	}
@@ -273,22 +271,13 @@ func addQuorumStats(o api.Object, node string, i *queue.Info) {
 	o["messages_by_priority"], o["messages_active_priorities"] = byPriority, active
 }
 
-// owners returns this node's open connections by session ID, or nil if none of the queues is exclusive.
-func (s *API) owners(queues []*topology.Queue) map[uint64]session.Info {
-	if !slices.ContainsFunc(queues, func(q *topology.Queue) bool { return q.Exclusive }) {
-		return nil
-	}
-	all := map[uint64]session.Info{}
-	s.Registry.Each(func(c *session.Session) {
-		i := c.Info()
-		all[i.ID] = i
-	})
-	return all
-}
-
 // addOwner adds the connection an exclusive queue belongs to.
-func addOwner(o api.Object, q *topology.Queue, sessions map[uint64]session.Info) {
-	if owner, open := sessions[q.Owner.Session]; q.Exclusive && open {
+func (s *API) addOwner(o api.Object, q *topology.Queue) {
+	if !q.Exclusive {
+		return
+	}
+	if c := s.Registry.Find(q.Owner.Session); c != nil {
+		owner := c.Info()
 		host, port := cluster.HostPort(owner.Peer)
 		o["owner_pid_details"] = api.Object{"name": owner.Name, "peer_host": host, "peer_port": port}
 	}
@@ -298,11 +287,11 @@ func (q *request) getQueue(one *topology.Queue) (*api.Answer, error) {
 	o := q.queueBasics(one, q.locations())
 	if q.Asked("disable_stats") {
 		if q.Asked("enable_queue_totals") {
-			q.describeAll([]api.Object{o}, []*topology.Queue{one}, onlyCounts, nil)
+			q.describeAll([]api.Object{o}, []*topology.Queue{one}, onlyCounts)
 		}
 		return api.OK(o)
 	}
-	q.describeAll([]api.Object{o}, []*topology.Queue{one}, inFull, q.owners([]*topology.Queue{one}))
+	q.describeAll([]api.Object{o}, []*topology.Queue{one}, inFull)
 	o["consumer_details"] = q.clients.ConsumersOf(q.Context(), one)
 	o["incoming"], o["deliveries"], o["garbage_collection"] = []any{}, []any{}, clients.Garbage()
 	return api.OK(o)

@@ -1,0 +1,48 @@
+package management
+
+import (
+	"math"
+	"runtime"
+	"testing"
+
+	"github.com/warrenmq/warren/protocol"
+)
+
+// TestOtherConnectionsAddLittleToTheCostOfAnObject: a list pays that cost again for each of its chunks.
+func TestOtherConnectionsAddLittleToTheCostOfAnObject(t *testing.T) {
+	const others, bytesEach = 200, 40
+	w := newWorld(t)
+	w.user("app")
+	w.permit("app", "/")
+	w.do(201, "PUT", "/vhosts/v", "{}")
+	_, err := w.client("guest", "v").Call(1, &protocol.QueueDeclare{Queue: "q", Exclusive: true})
+	w.must(err)
+	if at(w.get("/queues/v/q"), "owner_pid_details") == nil || at(w.get("/vhosts/v"), "recv_oct") == nil {
+		t.Error("the queue or the vhost does not show the connection")
+	}
+	alone := map[string]uint64{}
+	for _, path := range []string{"/queues/v/q", "/vhosts/v", "/vhosts/v/connections"} {
+		alone[path] = w.allocatedBy(path)
+	}
+	for range others {
+		w.client("app", "/")
+	}
+	for path, few := range alone {
+		if many := w.allocatedBy(path); many > few+others*bytesEach {
+			t.Errorf("%s: %d bytes among %d connections, %d without them", path, many, others, few)
+		}
+	}
+}
+
+// allocatedBy returns the fewest bytes that one of several requests allocates.
+func (w *world) allocatedBy(path string) uint64 {
+	least := uint64(math.MaxUint64)
+	for range 20 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		w.do(200, "GET", path, "")
+		runtime.ReadMemStats(&after)
+		least = min(least, after.TotalAlloc-before.TotalAlloc)
+	}
+	return least
+}
