@@ -402,6 +402,7 @@ func (n *Node) Host() *raftlog.Host { return n.host }
 func (n *Node) Serve(b *broker.Broker) {
 	n.broker.Store(b)
 	n.living.serve(b)
+	n.wakeController() // groups may have been placed here since Configure
 	for id := range n.registry.View().Nodes {
 		if id != n.Self.ID {
 			b.Found(id)

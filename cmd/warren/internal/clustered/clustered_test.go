@@ -64,3 +64,13 @@ func TestACopyThatEndedTooSoonGoesOn(t *testing.T) {
 		}
 	}
 }
+
+// TestServingWakesTheController, which could not open the groups that were placed here while the broker started.
+func TestServingWakesTheController(t *testing.T) {
+	n := starting(t, startEtcd(t), "new")
+	n.living = newLiveness(1)
+	n.Serve(nil)
+	if len(n.again) == 0 {
+		t.Error("new groups wait for the next periodic step")
+	}
+}
