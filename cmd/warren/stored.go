@@ -33,7 +33,7 @@ func (o *operator) showStored(mux *http.ServeMux) {
 	source := &backup.Source{Node: 1, Store: s.store, Status: s.logs.Status}
 	if s.cluster != nil {
 		source.Node = s.cluster.Self.ID
-		source.Cluster = s.cluster.Stored
+		source.Cluster, source.AllAlive = s.cluster.Stored, s.cluster.AllAlive
 	}
 	s.closeAll = append(s.closeAll, source.Close)
 	mux.HandleFunc("GET /control/stored/nodes", func(w http.ResponseWriter, _ *http.Request) { giveJSON(w, s.holders(), nil) })

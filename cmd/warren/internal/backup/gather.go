@@ -44,17 +44,12 @@ var errLetGo = errors.New("the nodes do not answer fast enough to be held at the
 // Gather writes a backup of the nodes, which are all live nodes that hold groups. The metadata come from the first.
 func Gather(nodes []Node, to io.Writer, tell Progress) (r Result, err error) {
 	defer end(nodes)
-	nodes, shown, absent, err := snapshotAll(nodes)
+	nodes, shown, from, err := snapshotGroups(nodes)
 	if err != nil {
 		return r, err
 	}
-	groups := known(shown)
-	from, err := choose(groups, shown)
-	if err != nil {
-		return r, errors.Join(err, absent)
-	}
 	r.Head = describe(nodes, shown)
-	r.Groups = groups
+	r.Groups = known(shown)
 	head, err := json.Marshal(&r.Head)
 	if err != nil {
 		return r, err
@@ -73,6 +68,29 @@ func Gather(nodes []Node, to io.Writer, tell Progress) (r Result, err error) {
 		}
 	}
 	return r, w.put(appendBlock(nil, &block{kind: kindEnd, data: binary.LittleEndian.AppendUint64(nil, w.blocks)}))
+}
+
+// While no node is down, a group that lacks members is waited for: it may be new, or its nodes may have just started.
+const (
+	openTime  = 5 * time.Second
+	openPause = 500 * time.Millisecond // between attempts, each of which holds the nodes
+)
+
+// snapshotGroups takes snapshots that cover all groups. from has, for each group, the index of the node to copy it from.
+func snapshotGroups(nodes []Node) (there []Node, shown []Shown, from map[uint64]int, err error) {
+	for began := time.Now(); ; time.Sleep(openPause) {
+		var absent error
+		if there, shown, absent, err = snapshotAll(nodes); err != nil {
+			return nil, nil, nil, err
+		}
+		if from, err = choose(known(shown), shown); err == nil {
+			return there, shown, from, nil
+		}
+		if !shown[0].AllAlive || time.Since(began) >= openTime {
+			return nil, nil, nil, errors.Join(err, absent)
+		}
+		end(there)
+	}
 }
 
 // snapshotAll has the nodes take snapshots at one moment. Those that do not answer are left out, with the reasons in absent; the first node must answer.
@@ -184,7 +202,7 @@ func choose(groups []uint64, shown []Shown) (from map[uint64]int, err error) {
 			}
 		}
 		if !there {
-			return nil, fmt.Errorf("group %d: no node that holds it answered: start that node or, if the group has no queues, see give_up_group", group)
+			return nil, fmt.Errorf("group %d: no node that holds it answered: warren doctor says what is wrong", group)
 		}
 		if 2*count <= len(m.Voters) && len(m.Voters) > 0 {
 			return nil, fmt.Errorf("group %d: only %d of its %s answered, and what was confirmed may be on the others alone: warren doctor says what is wrong",

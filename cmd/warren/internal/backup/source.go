@@ -25,6 +25,8 @@ type Source struct {
 	Status func() []raftlog.Status
 	// Cluster returns the cluster's groups and its metadata, including at least every change that was answered before the call. Nil: the node is alone.
 	Cluster func() (groups []uint64, metadata []meta.KV, err error)
+	// AllAlive reports whether no node that holds groups is down. It may be nil.
+	AllAlive func() bool
 
 	mu     sync.Mutex // guards what follows
 	taking map[string]*activeBackup
@@ -49,6 +51,8 @@ type Shown struct {
 	Mark   uint64
 	Known  []uint64
 	Groups []Member
+	// AllAlive: no node that holds groups is down.
+	AllAlive bool
 }
 
 // Member describes a node's copy of a group.
@@ -125,7 +129,7 @@ func (s *Source) Take(name string) (shown Shown, err error) {
 			return errors.New("it was taken before")
 		}
 		t.at = s.Store.DB.NewSnapshot()
-		shown.Node, shown.Format = s.Node, s.Store.Format()
+		shown.Node, shown.Format, shown.AllAlive = s.Node, s.Store.Format(), s.AllAlive != nil && s.AllAlive()
 		var err error
 		if shown.Mark, err = store.MarkIn(t.at); err != nil {
 			return err

@@ -21,6 +21,17 @@ func (n *Node) Holders() (names []string) {
 	return names
 }
 
+// AllAlive reports whether no node that holds groups is down.
+func (n *Node) AllAlive() bool {
+	v := n.registry.View()
+	for id, node := range v.Nodes {
+		if node.Backend && !v.Alive[id] {
+			return false
+		}
+	}
+	return true
+}
+
 // Stored returns the cluster's groups, and its metadata without ephemeral pairs. They include every change that was acknowledged to a
 // client, and possibly more.
 func (n *Node) Stored() (groups []uint64, metadata []meta.KV, err error) {
