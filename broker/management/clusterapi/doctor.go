@@ -280,17 +280,7 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 		}
 	}
 	if len(missing) > 0 {
-		do := "start these nodes, or forget them, so that others take their place"
-		if m := g.members[g.wanted.Alone]; m != nil && m.state == "down" {
-			do = "start them: nobody else has all of it"
-		}
-		if g.lacksOnlyRemoved() {
-			do = "they have left the cluster: wait until others have taken their place"
-		}
-		if g.lacksOnlyRemoved() && slices.ContainsFunc(g.wanted.Members, func(node uint64) bool { return g.members[node].removed }) {
-			do = "they have left the cluster, and nobody can take their place: join a node, or run add_member or grow"
-		}
-		list = append(list, complaint{isWarning, "", of + " is under-replicated: " + strings.Join(missing, ", "), do})
+		list = append(list, complaint{isWarning, "", of + " is under-replicated: " + strings.Join(missing, ", "), g.missingAdvice()})
 	}
 	if had := len(g.wanted.Members); g.wanted.Short(had) {
 		list = append(list, complaint{isWarning, "", fmt.Sprintf("%s is to have %d members, and only %s can have it", of, g.wanted.Reachable, english.Count(had, "node")),
@@ -300,6 +290,22 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 		list = append(list, complaint{isWarning, "", of + ": " + strings.Join(behind, ", "), "wait; if it does not pass, look at that node's disk and network"})
 	}
 	return list
+}
+
+// missingAdvice returns the advice for a group that is under-replicated.
+func (g *groupView) missingAdvice() string {
+	down := func(m *memberView) bool { return m != nil && m.state == "down" }
+	switch {
+	case !slices.ContainsFunc(slices.Collect(maps.Values(g.members)), down):
+		return "these nodes are not known to be dead: wait some seconds, then look at their logs and at the network"
+	case g.lacksOnlyRemoved() && slices.ContainsFunc(g.wanted.Members, func(node uint64) bool { return g.members[node].removed }):
+		return "they have left the cluster, and nobody can take their place: join a node, or run add_member or grow"
+	case g.lacksOnlyRemoved():
+		return "they have left the cluster: wait until others have taken their place"
+	case down(g.members[g.wanted.Alone]):
+		return "start them: nobody else has all of it"
+	}
+	return "start these nodes, or forget them, so that others take their place"
 }
 
 // leaderAdvice returns the advice for a group that has no leader but can still elect one.

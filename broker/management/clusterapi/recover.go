@@ -68,12 +68,26 @@ func newerLog(a, b *cluster.GroupMember) bool {
 // holds reports whether a member has any data of the group.
 func (m *memberView) holds() bool { return m.answers && len(m.Voters) > 0 }
 
+// unopened returns the nodes that should have a copy of the group, and report none.
+func (g *groupView) unopened() (nodes []uint64) {
+	for node, m := range g.members {
+		if !m.answers && (node == g.wanted.Alone || slices.Contains(g.wanted.Members, node)) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
 // lossComplaint returns the finding for a leaderless group, with advice in case the members that are down never return. lost is false if
 // the group may still elect a leader.
 func (g *groupView) lossComplaint(of, refused string, names func(uint64) string) (c complaint, lost bool) {
 	l, err := g.loss(names)
 	if err != nil {
 		return c, false
+	}
+	if closed := g.unopened(); l.best == 0 && len(l.gone) == 0 && len(closed) > 0 {
+		return complaint{isError, "", of + " is not open on " + strings.Join(named(names, closed), ", "),
+			"wait some seconds if it is new. Then look for damage in the log there, and see docs/cluster.md"}, true
 	}
 	what, do := of+" has lost most of its members", fmt.Sprintf("warren ctl recover_group %d lets it go on with what %s has", g.id, names(l.best))
 	if l.best == 0 {

@@ -120,3 +120,20 @@ func TestASurvivorThatMissedAMoveIsRecovered(t *testing.T) {
 		}
 	}
 }
+
+// TestNothingIsGivenUpWhileAllNodesRun, and have yet to open a group or to answer.
+func TestNothingIsGivenUpWhileAllNodesRun(t *testing.T) {
+	all := []uint64{1, 2, 3}
+	for name, c := range map[string]scene{
+		"a new group":      {wish: cluster.GroupWish{Members: all}},
+		"it moves at once": {wish: cluster.GroupWish{Members: all[:1], Alone: 2}, said: map[uint64]cluster.GroupMember{1: {}}},
+		"a node starts":    {wish: cluster.GroupWish{Members: []uint64{2}, Alone: 2}, mute: []uint64{2}},
+	} {
+		q := c.request(t)
+		list := q.groupViews(t.Context())[0].complaints(q.Names(), 1)
+		harms := func(c complaint) bool { return strings.Contains(c.Do, "give_up") || strings.Contains(c.Do, "forget") }
+		if len(list) == 0 || slices.ContainsFunc(list, harms) {
+			t.Errorf("%s: %v", name, list)
+		}
+	}
+}
