@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
@@ -149,10 +150,37 @@ func (b *Brokers) reply(from, number uint64, r Request) {
 		if ok {
 			verdict = 1
 		}
-		if err := b.lane(&r).Send(from, AppendBytes(AppendNumbers([]byte{sayAnswer}, number, verdict), said)); err != nil {
-			b.Logger.Debug().Err(err).Uint64("node", from).Msg("an answer was not sent")
+		retries := answerRetries
+		if r.Group != 0 { // it must keep its place among the group's messages
+			retries = 0
 		}
+		sendAnswer(b.lane(&r), from, AppendBytes(AppendNumbers([]byte{sayAnswer}, number, verdict), said), retries)
 	})
+}
+
+// Each direction between two nodes has its own connection, so after a start a request may arrive before its answer can leave. An answer that
+// still cannot after these retries is dropped.
+const (
+	answerRetries = 20
+	answerPause   = 100 * time.Millisecond
+)
+
+func sendAnswer(c Carrier, to uint64, data []byte, retries int) {
+	if c.Send(to, data) != nil && retries > 0 {
+		time.AfterFunc(answerPause, func() { sendAnswer(c, to, data, retries-1) })
+	}
+}
+
+// Refuse stands in for Brokers.Receive on a node whose broker does not run yet. It refuses a request, whose sender would otherwise wait and
+// take the node for frozen, and drops anything else.
+func Refuse(c Carrier, from uint64, data []byte) {
+	if len(data) == 0 || data[0] != sayRequest && data[0] != sayQuestion {
+		return
+	}
+	r := Reader{Data: data[1:]}
+	if number := r.Number(); !r.Bad {
+		sendAnswer(c, from, AppendBytes(AppendNumbers([]byte{sayAnswer}, number, 0), nil), answerRetries)
+	}
 }
 
 // answer passes a local or remote request to its Answerer.

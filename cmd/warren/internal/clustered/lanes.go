@@ -3,6 +3,7 @@ package clustered
 import (
 	"io"
 
+	"github.com/warrenmq/warren/broker/peers"
 	"github.com/warrenmq/warren/cluster/transport"
 )
 
@@ -10,8 +11,8 @@ import (
 type handler struct{ *Node }
 
 // Receive implements transport.Handler.
-func (h handler) Receive(from uint64, lane transport.Lane, data []byte) {
-	switch lane {
+func (h handler) Receive(from uint64, on transport.Lane, data []byte) {
+	switch on {
 	case transport.Raft, transport.Pulse:
 		h.host.Receive(from, data)
 		return
@@ -21,6 +22,8 @@ func (h handler) Receive(from uint64, lane transport.Lane, data []byte) {
 	}
 	if b := h.broker.Load(); b != nil {
 		b.Receive(from, data)
+	} else if on == transport.Asks {
+		peers.Refuse(lane{h.network, on}, from, data)
 	}
 }
 
