@@ -61,6 +61,9 @@ var ErrNotLost = errors.New("most members of etcd can be reached from here: noth
 // ErrRemoved is returned for a member that the others have removed from their cluster.
 var ErrRemoved = errors.New("the cluster has forgotten this node, and removed its member of etcd")
 
+// errBehind is returned for a member that does not become ready though it has found a leader.
+var errBehind = errors.New("the embedded etcd found a leader, and has not caught up with it in time (its link or disk may be too slow, or others have stopped)")
+
 // lookTime is how long a member waits for a quorum before it gives up on the others.
 const lookTime = 10 * time.Second
 
@@ -79,7 +82,7 @@ func GiveUpOthers(ctx context.Context, o EmbedOptions) error {
 		}
 		return ErrNotLost
 	}
-	if looking.Err() == nil {
+	if looking.Err() == nil || errors.Is(err, errBehind) {
 		return err
 	}
 	o.Alone = true

@@ -79,6 +79,7 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 		}
 		return nil, fmt.Errorf("starting the embedded etcd: %w", err)
 	}
+	led := server.Server.LeaderChangedNotify()
 	peers.serve(server)
 	e := &Embedded{server: server, peers: peers}
 	e.keepRoom(context.WithoutCancel(ctx), config.QuotaBackendBytes, o.Logger)
@@ -97,11 +98,23 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 			return nil, fmt.Errorf("the embedded etcd ended: %w", err)
 		}
 	case <-ctx.Done():
-		where := e.whereabouts(&o)
+		why := e.whyLate(&o, led)
 		server.Server.HardStop() // Close would keep waiting for a quorum
 		e.Close()
-		return nil, fmt.Errorf("the embedded etcd finds no majority of its members%s: %w", where, ctx.Err())
+		return nil, fmt.Errorf("%w: %w", why, ctx.Err())
 	}
+}
+
+// whyLate returns why the member is not ready. led is closed once it has found a leader: on a congested link it often loses it again.
+func (e *Embedded) whyLate(o *EmbedOptions, led <-chan struct{}) error {
+	select {
+	case <-led:
+	default:
+		if e.server.Server.Leader() == 0 {
+			return errors.New("the embedded etcd finds no majority of its members" + e.whereabouts(o))
+		}
+	}
+	return errBehind
 }
 
 // whereabouts says, for an error message, where the members are expected, and what to do if this one is elsewhere.
