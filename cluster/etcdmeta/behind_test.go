@@ -34,6 +34,7 @@ func TestAMemberThatIsBehindHasNotLostTheOthers(t *testing.T) {
 	defer leader.Close()
 	o := memberOptions(t, "far")
 	o.Members = "far=" + o.PeerURL + ",leader=" + leader.URL
+	startUnheard(t, o)
 	config, _ := o.config()
 	members, token, _ := config.PeerURLsMapAndToken("etcd")
 	c, err := membership.NewClusterFromURLsMap(zap.NewNop(), token, members)
@@ -54,7 +55,22 @@ func TestAMemberThatIsBehindHasNotLostTheOthers(t *testing.T) {
 			}
 		}
 	})
-	if _, err := Embed(ctx, o); err == nil || !strings.Contains(err.Error(), "has not caught up") {
+	if err := GiveUpOthers(ctx, o); err == nil || !strings.Contains(err.Error(), "has not caught up") {
 		t.Error(err)
+	}
+}
+
+// startUnheard runs a member that nobody answers, until it has data.
+func startUnheard(t *testing.T, o EmbedOptions) {
+	t.Helper()
+	ctx, stop := context.WithCancel(t.Context())
+	go func() {
+		defer stop()
+		for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil && o.Fresh(); {
+			<-tick
+		}
+	}()
+	if _, err := Embed(ctx, o); err == nil || !strings.Contains(err.Error(), "finds no majority") {
+		t.Fatal(err)
 	}
 }
