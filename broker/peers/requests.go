@@ -151,7 +151,7 @@ func (b *Brokers) reply(from, number uint64, r Request) {
 			verdict = 1
 		}
 		retries := answerRetries
-		if r.Group != 0 { // it must keep its place among the group's messages
+		if r.Group != 0 || b.Upgrade.Format() < format.V3 {
 			retries = 0
 		}
 		sendAnswer(b.lane(&r), from, AppendBytes(AppendNumbers([]byte{sayAnswer}, number, verdict), said), retries)
@@ -159,7 +159,8 @@ func (b *Brokers) reply(from, number uint64, r Request) {
 }
 
 // Each direction between two nodes has its own connection, so after a start a request may arrive before its answer can leave. An answer that
-// still cannot after these retries is dropped.
+// still cannot after these retries is dropped. None is retried that must keep its place among a group's messages, or that may go to the first
+// release, which numbers its requests anew at each start.
 const (
 	answerRetries = 20
 	answerPause   = 100 * time.Millisecond
@@ -177,9 +178,12 @@ func Refuse(c Carrier, from uint64, data []byte) {
 	if len(data) == 0 || data[0] != sayRequest && data[0] != sayQuestion {
 		return
 	}
-	r := Reader{Data: data[1:]}
+	r, retries := Reader{Data: data[1:]}, 0
+	if data[0] == sayRequest {
+		retries = answerRetries
+	}
 	if number := r.Number(); !r.Bad {
-		sendAnswer(c, from, AppendBytes(AppendNumbers([]byte{sayAnswer}, number, 0), nil), answerRetries)
+		sendAnswer(c, from, AppendBytes(AppendNumbers([]byte{sayAnswer}, number, 0), nil), retries)
 	}
 }
 

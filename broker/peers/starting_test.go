@@ -46,3 +46,15 @@ func TestNoRequestTimesOutAtAStart(t *testing.T) {
 		})
 	}
 }
+
+// TestNoAnswerIsRetriedBesideTheFirstRelease: after a restart its nodes would take it for the answer to another request.
+func TestNoAnswerIsRetriedBesideTheFirstRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		back := &lateLane{time.Now().Add(time.Second), func(data []byte) { t.Errorf("%q arrives late", data) }}
+		asked := New(Env{Node: 2, Aside: back, Upgrade: old{}})
+		question := asked.form(1, &Request{Kind: API})
+		asked.Receive(1, question)
+		Refuse(back, 1, question)
+		time.Sleep(time.Minute)
+	})
+}
