@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 )
@@ -25,6 +26,7 @@ import (
 type Pattern struct {
 	text   string
 	linear *regexp.Regexp
+	needs  string // every name that linear matches contains it
 	other  *program
 
 	precomputed atomic.Int64 // number of names in answers
@@ -76,7 +78,7 @@ func compileNew(text string) (*Pattern, error) {
 		}
 		if len(code.Inst) <= shortMax {
 			linear, err := regexp.Compile(text)
-			return &Pattern{text: text, linear: linear}, err
+			return &Pattern{text: text, linear: linear, needs: needed(tree)}, err
 		}
 	}
 	var fault *syntax.Error
@@ -88,6 +90,21 @@ func compileNew(text string) (*Pattern, error) {
 		return nil, err
 	}
 	return &Pattern{text: text, other: p}, nil
+}
+
+// needed returns a text that every match contains. Looking for it rules out most of a vhost's policies faster than the engine does.
+func needed(tree *syntax.Regexp) (text string) {
+	if tree.Op == syntax.OpLiteral && tree.Flags&syntax.FoldCase == 0 {
+		text, _, _ = strings.Cut(string(tree.Rune), string(utf8.RuneError)) // that rune also matches invalid bytes
+	}
+	if tree.Op == syntax.OpConcat || tree.Op == syntax.OpCapture {
+		for _, part := range tree.Sub {
+			if own := needed(part); len(own) > len(text) {
+				text = own
+			}
+		}
+	}
+	return text
 }
 
 // String is the pattern as it was written.
@@ -110,7 +127,7 @@ func (p *Pattern) Match(name string) bool {
 func (p *Pattern) search(name string) (found, decided bool) {
 	switch {
 	case p.linear != nil:
-		return p.linear.MatchString(name), true
+		return strings.Contains(name, p.needs) && p.linear.MatchString(name), true
 	case p.other != nil:
 		return p.other.find(name)
 	}

@@ -206,3 +206,26 @@ func TestAPauseIsNotThePatternsFault(t *testing.T) {
 		}
 	})
 }
+
+// TestANameWithoutTheNeededTextIsNotSearched gives the pattern an engine that matches everything.
+func TestANameWithoutTheNeededTextIsNotSearched(t *testing.T) {
+	for _, text := range []string{`^app\.`, `^(app)-.*`, `a.*\.dlq$`} {
+		p := &Pattern{needs: Stored(text).needs, linear: regexp.MustCompile("")}
+		if p.Match("another") {
+			t.Errorf("%s: the engine was asked", text)
+		}
+	}
+}
+
+func TestTheNeededTextChangesNoAnswer(t *testing.T) {
+	parts := []string{"", "^", "a", "(ab)", "(ab)?", "b*", "b{0}", "|", "(?i)", "[Aa]", "é", `\xff`, `\x{fffd}`}
+	for i, n := 0, len(parts); i < n*n*n; i++ {
+		text := parts[i%n] + parts[i/n%n] + parts[i/n/n]
+		plain := regexp.MustCompile(text)
+		for _, name := range []string{"", "a", "A", "b", "ab", "aAB", "baab", "aé", "É", "ÿ", "a\xffa"} {
+			if got := Stored(text).Match(name); got != plain.MatchString(name) {
+				t.Errorf("%s on %q: %t", text, name, got)
+			}
+		}
+	}
+}
