@@ -54,8 +54,12 @@ func (q *Queue) copiesByPolicy(c *Catalog, key string) (most int64) {
 	if v == nil {
 		return 0
 	}
-	for _, policies := range [][]*Policy{v.policies, v.operators} {
-		if n, ok := first(policies, q.fits).number(key); ok {
+	policy, operator := q.Policy, q.Operator
+	if q.Config == nil { // it is about to be declared
+		policy, operator = first(v.policies, q.fits), first(v.operators, q.fits)
+	}
+	for _, p := range []*Policy{policy, operator} {
+		if n, ok := p.number(key); ok {
 			most = max(most, n)
 		}
 	}

@@ -89,6 +89,17 @@ func TestOnlyAChangeOfLimitsIsATurn(t *testing.T) {
 	}
 }
 
+// TestTargetCopiesMatchesNoPatterns: it visits all quorum queues again after any change.
+func TestTargetCopiesMatchesNoPatterns(t *testing.T) {
+	w := newWorld(t)
+	w.write(key(sectionQueue, "/", "q"), `{"id":1,"type":"quorum","durable":true,"group":7}`)
+	w.write(key(sectionPolicy, "/", "p"), `{"pattern":"q","apply-to":"all","definition":{"target-group-size":5}}`)
+	w.vhost().policies[0].pattern = nil // would match nothing
+	if got := w.Catalog().TargetCopies()[7]; got != 5 {
+		t.Errorf("%d copies, want 5", got)
+	}
+}
+
 // BenchmarkDeletingBindings deletes an auto-delete exchange, which nothing else passes. A binding is to cost the same among few and many.
 func BenchmarkDeletingBindings(b *testing.B) {
 	for _, kind := range []string{"direct", "fanout", "topic", "x-consistent-hash", "x-modulus-hash"} {

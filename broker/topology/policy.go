@@ -188,11 +188,13 @@ func (b *builder) setPolicies(v *VHost, name string, operator bool, p *Policy) {
 	c := policyChange{operator: operator, before: v.policy(operator, name), after: p}
 	next := slices.DeleteFunc(slices.Clone(*list), func(have *Policy) bool { return have == c.before })
 	if p != nil {
-		next = append(next, p)
+		at, _ := slices.BinarySearchFunc(next, p, (*Policy).compare)
+		next = slices.Insert(next, at, p)
 	}
-	slices.SortStableFunc(next, (*Policy).compare)
 	*list = next
-	v.paces = slices.ContainsFunc(v.policies, (*Policy).paces) || slices.ContainsFunc(v.operators, (*Policy).paces)
+	if p.paces() || c.before.paces() {
+		v.paces = slices.ContainsFunc(v.policies, (*Policy).paces) || slices.ContainsFunc(v.operators, (*Policy).paces)
+	}
 	b.stale[v.Name] = append(b.stale[v.Name], c)
 }
 
