@@ -2,6 +2,7 @@ package management
 
 import (
 	"math"
+	"net/url"
 	"runtime"
 	"testing"
 
@@ -31,6 +32,29 @@ func TestOtherConnectionsAddLittleToTheCostOfAnObject(t *testing.T) {
 		if many := w.allocatedBy(path); many > few+others*bytesEach {
 			t.Errorf("%s: %d bytes among %d connections, %d without them", path, many, others, few)
 		}
+	}
+}
+
+func TestOtherConsumersAddLittleToTheCostOfAChannel(t *testing.T) {
+	const others, bytesEach = 200, 40
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", `{"durable":true}`)
+	c, other := w.client("guest", "/"), w.client("guest", "/")
+	_, err := c.Call(2, &protocol.ChannelOpen{}) // the connections have the same name
+	w.must(err)
+	_, err = c.Call(2, &protocol.BasicConsume{Queue: "q"})
+	w.must(err)
+	path := "/channels/" + url.PathEscape("pipe -> pipe (2)")
+	few := w.allocatedBy(path)
+	for range others {
+		_, err := other.Call(1, &protocol.BasicConsume{Queue: "q"})
+		w.must(err)
+	}
+	if own := at(w.get(path), "consumer_details").([]any); len(own) != 1 {
+		t.Errorf("the channel has %d consumers, want 1", len(own))
+	}
+	if many := w.allocatedBy(path); many > few+others*bytesEach {
+		t.Errorf("%d bytes among %d consumers, %d without them", many, others, few)
 	}
 }
 

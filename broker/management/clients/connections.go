@@ -2,6 +2,7 @@ package clients
 
 import (
 	"crypto/tls"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"github.com/warrenmq/warren/broker/management/fields"
 	"github.com/warrenmq/warren/broker/management/history"
 	"github.com/warrenmq/warren/broker/session"
-	"github.com/warrenmq/warren/broker/topology"
 )
 
 // Routes returns the routes for connections, channels and consumers.
@@ -209,7 +209,7 @@ func (q *request) getChannel() (*api.Answer, error) {
 	for _, one := range q.gather(sessionsAsked{Name: p.Name, Channels: true}) {
 		if int(one.Channel) == number {
 			o := q.refObjects([]objectRef{one})[0]
-			o["consumer_details"] = q.consumersOn(o)
+			o["consumer_details"] = q.consumersOn(o, one.Session)
 			o["publishes"], o["deliveries"] = []any{}, []any{}
 			return api.OK(o)
 		}
@@ -226,14 +226,15 @@ func cutChannel(name string) (connection string, number int, ok bool) {
 }
 
 // consumersOn describes the consumers of a channel.
-func (q *request) consumersOn(channel api.Object) []api.Object {
+func (q *request) consumersOn(channel api.Object, sessionID uint64) []api.Object {
 	own := []api.Object{}
 	vhost, _ := channel["vhost"].(string)
 	v := q.Catalog.VHost(vhost)
 	if count, _ := api.Number(channel["consumer_count"]); v == nil || count == 0 {
 		return own
 	}
-	for _, o := range q.consumersIn(q.Context(), []*topology.VHost{v}) {
+	asked := consumersAsked{VHosts: []string{vhost}, Session: sessionID}
+	for _, o := range q.consumers(q.Context(), slices.Collect(v.Queues), asked) {
 		if on, _ := o["channel_details"].(api.Object); on["name"] == channel["name"] {
 			own = append(own, o)
 		}

@@ -60,8 +60,9 @@ type Consumer struct {
 
 // consumersAsked asks a node for the consumers of queues, selected by ID or by vhost.
 type consumersAsked struct {
-	IDs    []uint64 `json:"ids,omitempty"`
-	VHosts []string `json:"vhosts,omitempty"`
+	IDs     []uint64 `json:"ids,omitempty"`
+	VHosts  []string `json:"vhosts,omitempty"`
+	Session uint64   `json:"session,omitempty"` // if not 0, only of sessions with this ID, on any node. Older nodes ignore it
 }
 
 // consumersHere describes the consumers of queues that are led here.
@@ -80,7 +81,11 @@ func (s *API) consumersHere(ctx context.Context, asked consumersAsked) ([]Consum
 	}
 	look := func(set *queue.Set, part []*topology.Queue) (list []queue.ConsumerInfo) {
 		for _, q := range part {
-			set.Consumers(queue.ID(q.ID), func(c queue.ConsumerInfo) { list = append(list, c) })
+			set.Consumers(queue.ID(q.ID), func(c queue.ConsumerInfo) {
+				if asked.Session == 0 || asked.Session == c.Key.Session.Session {
+					list = append(list, c)
+				}
+			})
 		}
 		return list
 	}
