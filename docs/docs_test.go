@@ -159,16 +159,8 @@ func TestRoomsHaveRules(t *testing.T) {
 
 // TestNothingOfOneMachineIsLeft: no path and no package registry of whoever wrote a file.
 func TestNothingOfOneMachineIsLeft(t *testing.T) {
-	homes := []string{"/home/", "/root/", "/work/", "/Users/"}
-	registries := []string{"proxy.golang.org", "registry.npmjs.org", "files.pythonhosted.org", "repo.maven.apache.org", "repo1.maven.apache.org"}
-	oneOf := func(words []string) string {
-		return "(?:" + strings.ReplaceAll(strings.Join(words, "|"), ".", `\.`) + ")"
-	}
-	leftover := regexp.MustCompile(`(?:^|[^\w./~*$}-])` + oneOf(homes) + `[\w.-]+|\b` + oneOf(registries) + `\b`)
+	leftover := regexp.MustCompile(`(?:^|[^\w./~*$}-])/(?:home|root|work|Users)/[\w.-]+|\b(?:proxy\.golang\.org|registry\.npmjs\.org|files\.pythonhosted\.org|repo1?\.maven\.apache\.org)\b`)
 	for path, text := range files(t, ".go", ".md", ".sh", ".yml", ".yaml", ".json", ".js", ".py", ".java", ".xml", ".conf", ".txt") {
-		if !slices.ContainsFunc(slices.Concat(homes, registries), func(word string) bool { return strings.Contains(text, word) }) {
-			continue // the expression is slow
-		}
 		if found := leftover.FindString(text); found != "" && path != "docs/docs_test.go" {
 			t.Errorf("%s: %q", path, found)
 		}
