@@ -30,10 +30,11 @@ const (
 
 // backlog is the sessions that wait for bytes. owner: the log's goroutine
 type backlog struct {
-	sessions map[queue.SessionKey]*laggingSession
-	lines    lines  // of sessions that are not parked
-	fetching bool   // a round of fetch is scheduled
-	turn     uint64 // see TakeTurns
+	sessions  map[queue.SessionKey]*laggingSession
+	lines     lines  // of sessions that are not parked
+	fetching  bool   // a round of fetch is scheduled
+	rereading bool   // a retry of stalled lines is scheduled
+	turn      uint64 // see TakeTurns
 }
 
 // laggingSession is a session with deliveries that wait for their bytes.
@@ -50,6 +51,7 @@ type line struct {
 	front    queue.Effect // the delivery whose bytes are read next
 	rest     packedEffects
 	listed   bool   // it is in the heap
+	stalled  bool   // the last read of its front failed
 	turn     uint64 // the turn in which it was created or last served
 }
 
@@ -166,13 +168,15 @@ func (g *Group) fetch() {
 			e.Count = 1
 			data, err = g.log.Read(records(&e))
 		}
-		if err != nil {
-			g.unreadable(&e, err)
-		} else {
+		if err == nil {
 			g.outgo.add(Event{Effect: e, Group: g.ID, Data: bytesOf(data)})
 			size += len(data)
 			g.delivered()
+		} else if !g.skip(&e, err) {
+			g.stall(err)
+			continue
 		}
+		l.stalled = false
 		g.unpin(&e)
 		g.advance(l, e.Count)
 	}
@@ -233,11 +237,14 @@ func (g *Group) TakeTurns(sessions []queue.SessionKey) {
 }
 
 func (g *Group) unpark(to queue.SessionKey) {
-	s := g.backlog.sessions[to]
-	if s == nil || !s.parked {
-		return
+	if s := g.backlog.sessions[to]; s != nil && s.parked {
+		s.parked = false
+		g.list(s)
 	}
-	s.parked = false
+}
+
+// list puts all lines of a session into the heap.
+func (g *Group) list(s *laggingSession) {
 	for _, l := range s.lines {
 		if !l.listed {
 			heap.Push(&g.backlog.lines, l)

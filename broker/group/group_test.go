@@ -29,9 +29,13 @@ type host struct {
 	cold    atomic.Bool   // what was written has left the memory
 	lost    atomic.Bool   // and the disk
 	failing atomic.Bool   // reads fail, and nothing is damaged
+	refuses atomic.Bool   // it is damaged, and other members are not
+	closing atomic.Bool   // it takes no proposals, and no longer reports damage
 	deposed atomic.Bool   // another member leads, and this one does not know: nothing is committed
 	hole    atomic.Uint32 // the offset of a byte that was packed away; 0: none was
 	reading func()        // is called for each read from the disk; nil: nothing is
+
+	fault func(oplog.Span) error // decides whether a read fails; nil: the flags above do
 }
 
 func (h *host) Open(group uint64, members []uint64, m oplog.Machine) (oplog.Log, error) {
@@ -46,13 +50,30 @@ type coldLog struct {
 }
 
 func (l *coldLog) Propose(b oplog.Batch) error {
-	if l.host.deposed.Load() {
+	switch {
+	case l.host.deposed.Load():
 		return nil
+	case l.host.closing.Load():
+		return oplog.ErrClosed
+	case l.host.refuses.Load():
+		return oplog.ErrDamaged
 	}
 	return l.Log.Propose(b)
 }
 
+func (l *coldLog) Damage() error {
+	if l.host.refuses.Load() {
+		return oplog.ErrDamaged
+	}
+	return nil
+}
+
 func (l *coldLog) Read(s oplog.Span) ([]byte, error) {
+	if l.host.fault != nil {
+		if err := l.host.fault(s); err != nil {
+			return nil, err
+		}
+	}
 	if l.host.lost.Load() {
 		return nil, fmt.Errorf("%w: a test says so", oplog.ErrDamaged)
 	}

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"errors"
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -63,47 +62,6 @@ func dataOf(entries []oplog.Entry, index uint64) ([]byte, bool) {
 // records returns the log range of the records that an effect refers to.
 func records(e *queue.Effect) oplog.Span {
 	return oplog.Span{Index: e.Index, Offset: e.Offset, Length: e.Stride*e.Count - runs.RecordGap}
-}
-
-// unreadable handles a delivery whose bytes cannot be read. A basic.get is answered with Unavailable, and a Count of 1 if the message is
-// dropped. A stream reader is cancelled, since it would miss a message. Other consumers continue with the rest.
-func (g *Group) unreadable(e *queue.Effect, err error) {
-	g.logger.Error().Err(err).Uint64("entry", e.Index).Uint64("queue", uint64(e.Queue)).Msg("a message cannot be read")
-	damaged := errors.Is(err, oplog.ErrDamaged)
-	switch {
-	case e.Stream:
-		g.logger.Warn().Uint64("queue", uint64(e.Queue)).Uint64("offset", e.Ready).
-			Msg("a stream consumer is cancelled at an unreadable message: warren ctl browse_queue --offset finds the next readable one")
-		g.outgo.add(Event{Effect: cancelled(e), Group: g.ID})
-		return
-	case e.Kind == queue.Got:
-		answer := queue.Effect{Kind: queue.Answer, Outcome: queue.Unavailable, To: e.To, Request: e.Request}
-		if damaged && Serves(g.Damage()) {
-			answer.Count = 1
-		}
-		g.outgo.add(Event{Effect: answer, Group: g.ID})
-	}
-	if damaged {
-		g.drop(e)
-	}
-}
-
-// drop settles damaged messages and returns their credit. The session never receives them, so they would otherwise stay unacked and use up
-// the window for ever. The log rejects this proposal if another member may have the messages: that one is about to take over.
-func (g *Group) drop(e *queue.Effect) {
-	var b queue.Batch
-	if e.Kind == queue.Deliver {
-		b.Add(&queue.Credit{Consumer: e.Consumer, Bytes: e.Count * (e.Stride + queue.DeliveryOverhead)})
-	}
-	if !e.NoAck {
-		b.Add(&queue.Settle{Consumer: e.Consumer, From: e.Number, To: e.Number + uint64(e.Count) - 1})
-	}
-	if b.Len() == 0 {
-		return
-	}
-	if g.Propose(oplog.Batch{From: oplog.Origin{Node: e.To.Node, Session: e.To.Session}, Data: b.Bytes()}) == nil {
-		g.logger.Error().Uint64("queue", uint64(e.Queue)).Uint32("messages", e.Count).Msg("messages that are damaged are dropped")
-	}
 }
 
 // cancelled returns the effect that cancels a consumer that is still attached to its queue.
