@@ -25,10 +25,11 @@ func (n *node) slowDown(calls string, by time.Duration) (end func()) {
 	strace := exec.Command("strace", "-q", "-f", "-o", "/dev/null", "-e", "trace="+calls, "-e", inject, "-p", pid) //nolint:gosec // a node that this program has started
 	var said bytes.Buffer
 	strace.Stderr = &said
+	strace.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // while it starts it has a child, which would keep Stderr open for ever
 	err := strace.Start()
 	return func() {
 		if err == nil {
-			_ = strace.Process.Kill() // it may have ended with the node. After a gentler signal it may wait for a killed node for ever
+			_ = syscall.Kill(-strace.Process.Pid, syscall.SIGKILL) // it may have ended with the node. After a gentler signal it may wait for a killed node for ever
 			if err = strace.Wait(); strace.ProcessState.ExitCode() <= 0 {
 				return
 			}
