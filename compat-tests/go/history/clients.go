@@ -297,6 +297,7 @@ func (c *loadRun) take(queue int, conn *amqp.Connection, over <-chan struct{}) e
 	}
 	deliveries, err := ch.Consume(c.queues[queue].name, "", false, false, false, false, nil)
 	if err != nil {
+		c.doubtConsumers(queue)
 		return err
 	}
 	t := &acker{loadRun: c, queue: queue, ch: ch}
@@ -340,10 +341,12 @@ type acker struct {
 	last  *amqp.Delivery
 	open  []uint64 // not acknowledged
 	sent  []uint64 // acknowledged, with no reply from the broker since
+	sole  uint64   // see arrival
 }
 
 func (t *acker) got(d *amqp.Delivery) error {
 	a := t.read(t.queue, d)
+	a.sole = t.sole
 	t.checkDelivery(a)
 	t.open, t.last = append(t.open, a.n), d
 	if len(t.open) < ackEvery {
@@ -370,8 +373,12 @@ func (t *acker) acknowledge() error {
 	case len(t.sent) < 10*ackEvery:
 		return nil
 	default: // the reply comes after the acks are processed
-		if _, err := t.ch.QueueDeclarePassive(t.queues[t.queue].name, true, false, false, false, nil); err != nil {
+		q, err := t.ch.QueueDeclarePassive(t.queues[t.queue].name, true, false, false, false, nil)
+		if err != nil {
 			return err
+		}
+		if q.Consumers == 1 && t.sole == 0 {
+			t.sole = t.upcoming()
 		}
 	}
 	t.mark(t.queue, t.sent, settled)

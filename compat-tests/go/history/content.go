@@ -42,7 +42,7 @@ func (c *loadRun) message(n uint64) amqp.Publishing {
 		delete(m.Headers, "list") // a stream keeps only plain values, as in RabbitMQ
 	}
 	if c.priority {
-		m.Priority = uint8(n % 6)
+		m.Priority = uint8(n % priorities)
 	}
 	if c.delay > 0 {
 		m.Headers["x-delay"] = c.delay
@@ -62,7 +62,7 @@ func (c *loadRun) read(queue int, d *amqp.Delivery) arrival {
 	}
 	a.n = uint64(n)
 	if c.priority {
-		a.rank = int(min(d.Priority, 5))
+		a.rank = int(min(d.Priority, priorities-1))
 	}
 	list, _ := d.Headers["list"].([]any)
 	whole := len(list) == 2 && list[1] == "two" || c.consume == fromOffsets

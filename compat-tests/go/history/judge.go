@@ -16,6 +16,7 @@ const (
 	ruleBack      = "nothing that was settled comes back"
 	ruleFlag      = "what comes again is flagged"
 	ruleOrder     = "the messages of a producer come in order"
+	ruleGap       = "no message is skipped on the way to a queue's only consumer"
 	ruleEarly     = "nothing comes early"
 	ruleContent   = "bodies and headers are what was sent"
 	ruleStranger  = "nothing comes that was not sent here"

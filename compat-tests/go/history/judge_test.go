@@ -17,6 +17,14 @@ func TestEachRuleCatchesItsBreach(t *testing.T) {
 			c.checkDelivery(arrival{n: n})
 		}
 	}
+	late := func(sole uint64) func(*loadRun) {
+		return func(c *loadRun) {
+			c.answered(c.send(), confirmed)
+			c.checkDelivery(arrival{n: c.send(), sole: sole})
+			c.checkDelivery(arrival{n: 1, flag: true})
+			c.mark(0, []uint64{1}, acked)
+		}
+	}
 	for name, h := range map[string]struct {
 		load load
 		play func(c *loadRun)
@@ -71,6 +79,8 @@ func TestEachRuleCatchesItsBreach(t *testing.T) {
 			c.send()
 			comes(c, 2, 1)
 		}, ruleOrder},
+		"a message is skipped, and comes when its consumer has left": {one, late(1), ruleGap},
+		"an earlier consumer held a message":                         {one, late(2), ""},
 		"a delayed message comes at once": {load{queues: []queue{{name: "q"}}, wait: time.Hour}, func(c *loadRun) {
 			c.send()
 			comes(c, 1)

@@ -18,6 +18,7 @@ const (
 	acked                      // its ack was sent: it may be gone, or come again
 	settled                    // and the broker has answered a later request: it must not come again
 	astray                     // its connection broke before an answer: this copy may arrive even if a resend is nacked
+	skipped                    // its successor reached the queue's only consumer first: it must not be confirmed
 )
 
 // loadRun is the history of a load: its messages, by number, and what became of them in each of its queues.
@@ -48,6 +49,7 @@ type loadRun struct {
 type queueLog struct {
 	marks []mark
 	high  map[int]uint64 // highest first-time delivery, by producer connection and rank
+	doubt bool           // a basic.consume got no answer, and may take effect at any time
 }
 
 func newLoadRun(l load, j *judge, seed uint64) *loadRun {
@@ -109,8 +111,9 @@ func (c *loadRun) checkRefused(queue int, n uint64) {
 type arrival struct {
 	queue int
 	n     uint64
-	flag  bool // redelivered
-	rank  int  // priority: messages of another rank may overtake
+	flag  bool   // redelivered
+	rank  int    // priority: messages of another rank may overtake
+	sole  uint64 // messages from this number on were sent while the queue had only this consumer; 0: not known
 }
 
 // checkDelivery checks a delivery against the rules.
@@ -141,6 +144,7 @@ func (c *loadRun) checkDelivery(a arrival) {
 	if before&delivered == 0 {
 		c.checkRefused(a.queue, a.n)
 		c.checkOrder(s, name, a)
+		c.noteGap(s, a)
 	}
 	if at := time.Duration(c.times[a.n]) * time.Microsecond; time.Since(c.judge.began) < at+c.wait-time.Millisecond {
 		c.judge.breaks(ruleEarly, "%s: message %d after %v, not %v", name, a.n, time.Since(c.judge.began)-at, c.wait)
@@ -152,8 +156,7 @@ func (c *loadRun) checkOrder(s *queueLog, name string, a arrival) {
 	if a.flag || c.unordered {
 		return
 	}
-	life, _ := slices.BinarySearch(c.lives, a.n+1)
-	key := life*ranks + a.rank
+	key := c.lifeOf(a.n)*priorities + a.rank
 	if a.n <= s.high[key] {
 		c.judge.breaks(ruleOrder, "%s: message %d behind %d", name, a.n, s.high[key])
 		return
@@ -161,8 +164,43 @@ func (c *loadRun) checkOrder(s *queueLog, name string, a arrival) {
 	s.high[key] = a.n
 }
 
-// ranks exceeds the number of priorities.
-const ranks = 256
+// noteGap marks the predecessor of a message if that should have come first. A skipped message is requeued when its consumer leaves, so
+// the other rules notice it only if no later fault ends that consumer.
+func (c *loadRun) noteGap(s *queueLog, a arrival) {
+	step := uint64(1)
+	if c.priority {
+		step = priorities
+	}
+	if c.unordered || s.doubt || a.sole == 0 || a.n < a.sole+step {
+		return
+	}
+	if before := a.n - step; c.lifeOf(before) == c.lifeOf(a.n) && s.marks[before]&delivered == 0 {
+		s.marks[before] |= skipped
+	}
+}
+
+// lifeOf returns which connection of the producer sent a message.
+func (c *loadRun) lifeOf(n uint64) int {
+	life, _ := slices.BinarySearch(c.lives, n+1)
+	return life
+}
+
+// upcoming returns the number that the next message will get.
+func (c *loadRun) upcoming() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return uint64(len(c.sent))
+}
+
+// doubtConsumers records that a basic.consume got no answer.
+func (c *loadRun) doubtConsumers(queue int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen[queue].doubt = true
+}
+
+// priorities is how many a load with priorities uses in turn.
+const priorities = 6
 
 // mark records what was done with deliveries.
 func (c *loadRun) mark(queue int, list []uint64, m mark) {
@@ -227,14 +265,22 @@ func (c *loadRun) rest() (sum int) {
 	return sum
 }
 
-// close reports the undelivered messages as lost.
+// close reports the undelivered messages as lost, and the confirmed ones that were skipped.
 func (c *loadRun) close() {
 	if c.script != nil {
 		return
 	}
-	c.missing(func(queue int, n uint64) {
-		c.judge.breaks(ruleLost, "%s: message %d, sent after %.3f s", c.queues[queue].name, n, float64(c.times[n])/1e6)
-	})
+	breaks := func(rule string, queue int, n uint64) {
+		c.judge.breaks(rule, "%s: message %d, sent after %.3f s", c.queues[queue].name, n, float64(c.times[n])/1e6)
+	}
+	c.missing(func(queue int, n uint64) { breaks(ruleLost, queue, n) })
+	for queue, s := range c.seen {
+		for n, m := range s.marks {
+			if m&skipped != 0 && c.sent[n]&confirmed != 0 {
+				breaks(ruleGap, queue, uint64(n))
+			}
+		}
+	}
 }
 
 func (c *loadRun) sums() (sent, ok, no, again int) {
