@@ -40,6 +40,9 @@ func checkFiles(fs vfs.FS, dir string) error {
 	}
 	slices.Sort(names)
 	manifest, err := atomicfs.ReadMarker(fs, dir, manifestMarker)
+	if maybeTransient(err) {
+		return err
+	}
 	if err != nil {
 		return fmt.Errorf("%w: %s: a file whose name begins with %q has a name that nobody gave it: %w", ErrDamaged, dir, markerPrefix, err)
 	}

@@ -146,3 +146,48 @@ func TestADiskThatCannotBeMeasuredServes(t *testing.T) {
 		must(t, s.Close())
 	}
 }
+
+// failEachRead calls use once for each read that it makes, with a copy of a disk on which only that read fails.
+func failEachRead(t *testing.T, whole *vfs.MemFS, errno syscall.Errno, use func(vfs.FS)) {
+	t.Helper()
+	var reads atomic.Int64
+	for failing := int64(1); ; failing++ {
+		reads.Store(0)
+		use(errorfs.Wrap(copyOf(whole), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind.ReadOrWrite() == errorfs.OpIsRead && reads.Add(1) == failing {
+				return &os.PathError{Op: "read", Path: op.Path, Err: errno}
+			}
+			return nil
+		})))
+		if reads.Load() < failing {
+			return
+		}
+	}
+}
+
+// flushedAndLogged gives a disk with the key x in a table and a blob, and y in the log.
+func flushedAndLogged(t *testing.T) *vfs.MemFS {
+	t.Helper()
+	fs := vfs.NewCrashableMem()
+	s := openAt(t, fs)
+	s.set(t, "x", longValue)
+	must(t, s.DB.Flush())
+	s.set(t, "y", longValue)
+	must(t, s.Close())
+	return fs
+}
+
+// TestOneFailedReadAtTheStartIsNoDamage, for which a node would set all its data aside.
+func TestOneFailedReadAtTheStartIsNoDamage(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENFILE} {
+		failEachRead(t, flushedAndLogged(t), errno, func(fs vfs.FS) {
+			s, err := Open("data", Options{FS: fs, Patience: testPatience, ReadOnly: true, Fatal: func(error) {}})
+			if err == nil {
+				s.want(t, "x", longValue, "y", longValue)
+				must(t, s.Close())
+			} else if errors.Is(err, ErrDamaged) || !errors.Is(err, errno) {
+				t.Error(err)
+			}
+		})
+	}
+}

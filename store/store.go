@@ -179,7 +179,10 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	s.pacer.listen(options.EventListener)
 	options.EventListener.WALCreated = func(info pebble.WALCreateInfo) { s.newest.Store(uint64(info.FileNum)) }
 	if s.DB, err = pebble.Open(dir, options); err != nil {
-		return nil, fmt.Errorf("opening the data directory %s: %w", dir, Explain(err))
+		if !maybeTransient(err) { // these reads are not retried, so even EIO may pass
+			err = Explain(err)
+		}
+		return nil, fmt.Errorf("opening the data directory %s: %w", dir, err)
 	}
 	if o.ReadOnly {
 		err = s.checkVersion(dir, o.Begins)
