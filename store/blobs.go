@@ -89,7 +89,10 @@ func (d *disk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	}
 	b := &blobFile{File: f, name: name, blobs: &d.blobs}
 	if err := b.readEnd(); err != nil {
-		return nil, errors.Join(d.blobs.damage(name, "its end is not what was written: %s", oneLine(err)), f.Close())
+		if !Inaccessible(err) {
+			err = d.blobs.damage(name, "its end is not what was written: %s", oneLine(err))
+		}
+		return nil, errors.Join(err, f.Close())
 	}
 	return b, nil
 }

@@ -31,6 +31,9 @@ func Explain(err error) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, oneLine(err))
 }
 
+// Inaccessible reports whether an error says nothing about the stored bytes, such as a lack of permission, memory or file descriptors.
+func Inaccessible(err error) bool { return maybeTransient(err) && !errors.Is(Explain(err), ErrDamaged) }
+
 // oneLine returns the first line of an error's text. Pebble names blocks by offset/length.
 func oneLine(err error) string {
 	text, _, _ := strings.Cut(err.Error(), "\n")

@@ -191,3 +191,28 @@ func TestOneFailedReadAtTheStartIsNoDamage(t *testing.T) {
 		})
 	}
 }
+
+// TestAFailedReadIsNoDamageWithoutRetries either. The backup of a stopped broker would leave out what it takes for damaged.
+func TestAFailedReadIsNoDamageWithoutRetries(t *testing.T) {
+	for _, read := range []func(vfs.FS) error{
+		func(fs vfs.FS) error {
+			found, err := Verify(fs, "data")
+			return errors.Join(append(found.Damage, err)...)
+		},
+		func(fs vfs.FS) error {
+			s, err := Open("data", Options{FS: fs, ReadOnly: true, Fatal: func(error) {}})
+			if err != nil {
+				return err
+			}
+			_, _, err = s.Get([]byte("x"))
+			s.want(t, "x", longValue)
+			return errors.Join(err, s.Close())
+		},
+	} {
+		failEachRead(t, flushedAndLogged(t), syscall.ENOMEM, func(fs vfs.FS) {
+			if err := read(fs); err != nil && (errors.Is(err, ErrDamaged) || !errors.Is(err, syscall.ENOMEM)) {
+				t.Error(err)
+			}
+		})
+	}
+}

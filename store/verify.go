@@ -19,7 +19,7 @@ import (
 type Findings struct {
 	Logs, Records int // files of the write-ahead log, and their records
 	Tables        int
-	Damage        []error
+	Damage        []error // includes files that are only Inaccessible
 }
 
 // Verify reads the write-ahead log and the tables of a directory that is not in use, block by block. Values in blob files are checked when
@@ -68,7 +68,9 @@ func Verify(fs vfs.FS, dir string) (f Findings, err error) {
 	for _, name := range names {
 		if _, needed := known.tables[name]; (needed || known.tables == nil) && strings.HasSuffix(name, ".sst") { // a crash leaves others unfinished
 			f.Tables++
-			if err := verifyTable(fs, fs.PathJoin(dir, name)); err != nil && incomplete[name] == nil {
+			if err := verifyTable(fs, fs.PathJoin(dir, name)); Inaccessible(err) {
+				f.Damage = append(f.Damage, err)
+			} else if err != nil && incomplete[name] == nil {
 				f.Damage = append(f.Damage, fmt.Errorf("%w: file %s: %s", ErrDamaged, fs.PathJoin(dir, name), oneLine(err)))
 			}
 		}

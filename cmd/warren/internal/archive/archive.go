@@ -52,7 +52,7 @@ func Read(dir string, master sealing.Service, visit func(*jsonline.Message) erro
 	r.Logs, r.Tables, r.Damage = found.Logs, found.Tables, found.Damage
 	s, err := store.Open(dir, store.Options{ReadOnly: true, Salvage: true})
 	if err != nil {
-		if len(r.Damage) == 0 { // otherwise it is already reported
+		if len(r.Damage) == 0 || store.Inaccessible(err) { // otherwise it is already reported
 			r.Damage = append(r.Damage, err)
 		}
 		return r, nil

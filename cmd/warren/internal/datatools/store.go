@@ -19,6 +19,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/mattn/go-isatty"
@@ -79,6 +80,9 @@ func verdict(dir string, r *archive.Result) error {
 	}
 	if len(r.Damage) == 0 {
 		return nil
+	}
+	if !slices.ContainsFunc(r.Damage, func(err error) bool { return !store.Inaccessible(err) }) {
+		return fmt.Errorf("%s: not all files could be read, and they may be intact: correct the errors above, and run the command again", dir)
 	}
 	return fmt.Errorf("%s: %w in %s, %s cannot be read", dir, store.ErrDamaged, english.Count(len(r.Damage), "place"), english.Count(r.Missed, "message"))
 }
