@@ -295,7 +295,7 @@ func (c *loadRun) take(queue int, conn *amqp.Connection, over <-chan struct{}) e
 	if err := ch.Qos(window/2, 0, false); err != nil {
 		return err
 	}
-	deliveries, err := ch.Consume(c.queues[queue].name, "", false, false, false, false, nil)
+	deliveries, err := ch.Consume(c.queues[queue].name, "", c.automatic(queue), false, false, false, nil)
 	if err != nil {
 		c.doubtConsumers(queue)
 		return err
@@ -361,8 +361,10 @@ func (t *acker) acknowledge() error {
 		return nil
 	}
 	t.mark(t.queue, t.open, acked)
-	if err := t.last.Ack(true); err != nil {
-		return err
+	if !t.automatic(t.queue) {
+		if err := t.last.Ack(true); err != nil {
+			return err
+		}
 	}
 	t.sent, t.open = append(t.sent, t.open...), t.open[:0]
 	switch {
@@ -381,7 +383,9 @@ func (t *acker) acknowledge() error {
 			t.sole = t.upcoming()
 		}
 	}
-	t.mark(t.queue, t.sent, settled)
+	if !t.automatic(t.queue) { // a crash may bring those back
+		t.mark(t.queue, t.sent, settled)
+	}
 	t.sent = t.sent[:0]
 	return nil
 }

@@ -208,7 +208,7 @@ func (c *loadRun) mark(queue int, list []uint64, m mark) {
 	defer c.mu.Unlock()
 	for _, n := range list {
 		if marks := c.seen[queue].marks; n < uint64(len(marks)) {
-			if m == acked && marks[n]&acked == 0 {
+			if m == acked && marks[n]&acked == 0 && !c.automatic(queue) {
 				c.taken++
 			}
 			marks[n] |= m
@@ -236,7 +236,11 @@ func (c *loadRun) behind() bool {
 	if c.consume == polling { // a round trip for each message
 		most /= 40
 	}
-	if c.sure*len(c.seen)-c.taken <= most {
+	queues := len(c.queues)
+	if c.noAck != "" {
+		queues--
+	}
+	if c.sure*queues-c.taken <= most {
 		return false
 	}
 	c.last = time.Now()
@@ -248,6 +252,9 @@ func (c *loadRun) missing(visit func(queue int, n uint64)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, s := range c.seen {
+		if c.automatic(i) {
+			continue
+		}
 		for n, m := range c.sent {
 			if m&confirmed != 0 && (n >= len(s.marks) || s.marks[n]&acked == 0) {
 				visit(i, uint64(n))

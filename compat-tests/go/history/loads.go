@@ -22,6 +22,7 @@ type load struct {
 	slow      time.Duration // a consumer takes this long for a message
 	pause     time.Duration // between two rounds of a script
 	wait      time.Duration // minimum time from publish to delivery
+	noAck     string        // the queue that is consumed with automatic acknowledgement, which may lose what is in transit when a connection breaks
 	priority  bool
 	delay     int32
 	unordered bool
@@ -36,6 +37,9 @@ type load struct {
 func (l *load) lighten() {
 	l.pace, l.slow, l.small, l.pause = 5*l.pace, 5*l.slow, true, 200*time.Millisecond
 }
+
+// automatic reports whether a queue is consumed with automatic acknowledgement.
+func (l *load) automatic(queue int) bool { return l.queues[queue].name == l.noAck }
 
 type queue struct {
 	name string
@@ -104,8 +108,8 @@ func plainLoads() []load {
 			pace: 2 * time.Millisecond, slow: 3 * time.Millisecond, publish: numbered, unordered: true, small: true},
 		{name: "refusing", queues: []queue{{"h.refusing", amqp.Table{"x-max-length": int32(20), "x-overflow": "reject-publish"}}},
 			pace: 2 * time.Millisecond, slow: 3 * time.Millisecond, small: true},
-		{name: "fanout", queues: []queue{{"h.fan1", nil}, {"h.fan2", quorum}, {"h.fan3", nil}, {"h.fan4", nil}, {"h.fan5", quorum}},
-			bind: []string{"h.fanout", "fanout", "h.fan1", "", "h.fan2", "", "h.fan3", "", "h.fan4", "", "h.fan5", ""}, to: [2]string{"h.fanout", ""}, pace: 2 * usual},
+		{name: "fanout", queues: []queue{{"h.fan1", nil}, {"h.fan2", quorum}, {"h.fan3", nil}, {"h.fan4", nil}, {"h.fan5", quorum}, {"h.fan6", nil}}, noAck: "h.fan6",
+			bind: []string{"h.fanout", "fanout", "h.fan1", "", "h.fan2", "", "h.fan3", "", "h.fan4", "", "h.fan5", "", "h.fan6", ""}, to: [2]string{"h.fanout", ""}, pace: 2 * usual},
 		{name: "delayed", queues: []queue{{"h.delayed", nil}}, bind: []string{"h.later", "x-delayed-message", "h.delayed", "k"},
 			args: amqp.Table{"x-delayed-type": "direct"}, to: [2]string{"h.later", "k"}, pace: usual, delay: 300, wait: 300 * time.Millisecond, unordered: true},
 		{name: "ttl-chain", queues: []queue{{"h.chain3", nil}}, pace: usual, wait: 500 * time.Millisecond, unordered: true, to: [2]string{"", "h.chain1"},
