@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -27,7 +28,9 @@ type ensemble struct {
 	live     map[uint64]int64 // bytes that each member needs
 	running  sync.WaitGroup
 
-	unreadable atomic.Bool // no entry can be read
+	unreadable atomic.Bool  // no entry can be read
+	cold       atomic.Bool  // no entry is in memory
+	badReads   atomic.Int32 // so many of the next reads fail, though nothing is damaged
 }
 
 var errNotLeading = errors.New("this member does not lead")
@@ -168,6 +171,9 @@ func (r *replica) Read(s oplog.Span) ([]byte, error) {
 	if r.dropped(s.Index) || r.unreadable.Load() {
 		return nil, oplog.ErrGone
 	}
+	if r.badReads.Add(-1) >= 0 {
+		return nil, syscall.EMFILE
+	}
 	return r.entries[s.Index-1].Data[s.Offset : s.Offset+s.Length], nil
 }
 
@@ -177,6 +183,9 @@ func (r *replica) dropped(index uint64) bool {
 }
 
 func (r *replica) Near(s oplog.Span) ([]byte, bool) {
+	if r.cold.Load() {
+		return nil, false
+	}
 	data, err := r.Read(s)
 	return data, err == nil
 }

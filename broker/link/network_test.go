@@ -23,6 +23,8 @@ type line struct {
 	some   *sync.Cond
 	queue  []func()
 	closed bool
+	broken bool         // it refuses what is sent
+	held   bool         // nothing arrives for now
 	bytes  atomic.Int64 // that were sent on it
 }
 
@@ -57,7 +59,7 @@ func (n *network) line(from, to uint64) *line {
 func (l *line) run() {
 	for {
 		l.mu.Lock()
-		for len(l.queue) == 0 && !l.closed {
+		for (len(l.queue) == 0 || l.held) && !l.closed {
 			l.some.Wait()
 		}
 		if len(l.queue) == 0 {
@@ -74,7 +76,7 @@ func (l *line) run() {
 func (l *line) push(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.closed || l.broken {
 		return false
 	}
 	l.queue = append(l.queue, f)
@@ -124,6 +126,30 @@ func (n *network) cut(a, b uint64) {
 		l.queue = []func(){func() { receiver.Lost(pair[0]) }}
 		l.some.Signal()
 		l.mu.Unlock()
+	}
+}
+
+// hold delays what is sent, or ends the delay.
+func (l *line) hold(on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.held = on
+	l.some.Signal()
+}
+
+// setBroken breaks one direction, or mends it. As with the transport, only the sender is told.
+func (n *network) setBroken(from, to uint64, broken bool) {
+	l := n.line(from, to)
+	l.mu.Lock()
+	was := l.broken
+	if l.broken = broken; broken {
+		l.queue = l.queue[:len(l.queue)/2]
+	}
+	l.mu.Unlock()
+	if broken && !was {
+		n.links[from].Lost(to)
+	} else if was && !broken {
+		n.links[from].Found(to)
 	}
 }
 
