@@ -170,7 +170,7 @@ func (w *writer) send(c *consumer, e *group.Event) {
 	one := cut(&rest, 1)
 	w.unreadable(c, &one, err)
 	w.drain(c, costOf(&one))
-	if rest.Count > 0 && !c.gone {
+	if rest.Count > 0 && !c.withdrawn {
 		w.send(c, &rest)
 	}
 }

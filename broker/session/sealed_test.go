@@ -71,3 +71,32 @@ func TestNothingIsDeliveredBehindAMessageWithoutAKey(t *testing.T) {
 		})
 	}
 }
+
+// TestADamagedMessageTakesNoOthersWithIt, also if their consumer was cancelled while they waited for its consume-ok.
+func TestADamagedMessageTakesNoOthersWithIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.fill("q", 0)
+		var b queue.Batch
+		m := &message.Message{Props: (&protocol.PropertyList{}).Append(nil)}
+		to := []queue.ID{queue.ID(n.editor.Catalog().VHost("/").Queue("q").ID)}
+		b.Publish(1, 0, to, m)
+		exchangeLength := b.Len() - m.Length() + 3
+		b.Publish(1, 0, to, m)
+		data := b.Bytes()
+		data[exchangeLength] = 255
+		if err := n.group.Propose(oplog.Batch{Data: data}); err != nil {
+			t.Fatal(err)
+		}
+		n.put("q", 1, nil)
+		var got atomic.Int64
+		go p.deliveries(&got)
+		n.slow.Store(true)
+		p.send(1, slowRequest, &protocol.BasicConsume{Queue: "q", ConsumerTag: "c"}, &protocol.BasicCancel{ConsumerTag: "c"})
+		time.Sleep(time.Minute)
+		if got.Load() != 2 {
+			t.Errorf("%d of 2 intact messages were delivered, %d are ready", got.Load(), n.ready("q"))
+		}
+	})
+}
