@@ -152,6 +152,9 @@ func (r *reader) parkUndone(c *channel, bytes int) {
 
 // bufferFrame copies a frame of a parked channel.
 func (r *reader) bufferFrame(c *channel, f protocol.Frame) {
+	if r.producer != 0 && f.Type == protocol.FrameHeader {
+		r.noteBuffered(f)
+	}
 	before := len(c.frames)
 	c.frames = protocol.AppendFrame(c.frames, f)
 	r.bufferedBytes += len(c.frames) - before

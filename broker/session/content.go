@@ -216,6 +216,9 @@ func (r *reader) publish(c *channel) {
 	if c.tx != nil {
 		r.noteSequence(c)
 	}
+	if len(r.delayed) > 0 {
+		r.noteOvertaken(c)
+	}
 	if !r.mayRoute(c) {
 		r.rejectUnrouted(c)
 		return

@@ -55,6 +55,8 @@ type reader struct {
 	rested    bool           // some channel has been throttled
 	leaves    bool           // the client is closing the connection: quotas are ignored
 	consumed  bool           // the client has started a consumer of a queue
+
+	delayed map[uint16]sequences // of messages that had to wait, by channel, until another channel publishes
 }
 
 // errOver stops the reader normally.

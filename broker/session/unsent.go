@@ -29,20 +29,53 @@ func (r *reader) unsent(properties protocol.Properties) {
 	}
 }
 
-// sequences are the lowest and the highest producer sequence number in a transaction; 0 if it has none.
+// sequences are the lowest and the highest producer sequence number of some messages; 0 if none has one.
 type sequences struct{ first, last uint64 }
+
+func (s sequences) with(n uint64) sequences {
+	return sequences{min(cmp.Or(s.first, n), n), max(s.last, n)}
+}
 
 // noteSequence records the number of the message that a transactional channel is publishing.
 func (r *reader) noteSequence(c *channel) {
 	if n, ok := r.sequenceOf(c.content.properties); ok {
-		s := &c.tx.sequences
-		s.first, s.last = min(cmp.Or(s.first, n), n), max(s.last, n)
+		c.tx.sequences = c.tx.sequences.with(n)
+		r.noteDelayed(c.number, n)
 	}
 }
 
-// unsentAll records that a transaction's messages may not have arrived.
+// unsentAll records that messages may not have arrived.
 func (r *reader) unsentAll(s sequences) {
 	if s.last > 0 {
 		r.door.UnsentSpan(s.first, s.last)
+	}
+}
+
+// noteBuffered records the number in a content header that waits on a parked channel. An invalid header is refused when its turn comes.
+func (r *reader) noteBuffered(f protocol.Frame) {
+	h, _ := protocol.ParseContentHeader(f.Payload)
+	properties, err := protocol.ParseProperties(h.Properties)
+	if err != nil {
+		return
+	}
+	if n, ok := r.sequenceOf(properties); ok {
+		r.noteDelayed(f.Channel, n)
+	}
+}
+
+func (r *reader) noteDelayed(channel uint16, n uint64) {
+	if r.delayed == nil {
+		r.delayed = map[uint16]sequences{}
+	}
+	r.delayed[channel] = r.delayed[channel].with(n)
+}
+
+// noteOvertaken records the numbers on other channels that a message of c may overtake. Their queues would drop them as duplicates.
+func (r *reader) noteOvertaken(c *channel) {
+	for number, s := range r.delayed {
+		if number != c.number {
+			r.unsentAll(s)
+			delete(r.delayed, number)
+		}
 	}
 }

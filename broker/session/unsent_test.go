@@ -4,8 +4,13 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // TestRefusedNumbersComeAgain: a producer that numbers its messages sends again what was refused, behind messages that were taken
@@ -196,4 +201,53 @@ func (p *numbered) stage(ch *amqp.Channel, exchange string, numbers ...int64) *a
 		}
 	}
 	return ch
+}
+
+// TestNumbersThatWaitOnAChannelAreNoCopies, though the producer's later ones overtake them on another channel. Sent again, they are.
+func TestNumbersThatWaitOnAChannelAreNoCopies(t *testing.T) {
+	for name, hold := range map[string]func(*node) (frames []byte){
+		"a rate": func(n *node) []byte { n.limitUser(topology.PublishRate, 2); return nil },
+		"a request": func(*node) []byte {
+			return protocol.AppendMethodFrame(nil, 1, &protocol.BasicCancel{ConsumerTag: "c", NoWait: true})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0, field("x-producer-id", "p"))
+				p.fill("q", 0)
+				p.send(2, &protocol.ChannelOpen{})
+				go p.deliveries(new(atomic.Int64))
+				out := hold(n)
+				for i := range int64(20) {
+					channel := uint16(1 + i/5%2)
+					props := protocol.AppendWithHeaders(nil, (&protocol.PropertyList{}).Append(nil), protocol.AppendField(nil, "x-producer-seq", i+1))
+					out = protocol.AppendMethodFrame(out, channel, &protocol.BasicPublish{RoutingKey: []byte("q")})
+					out = protocol.AppendContent(out, channel, props, nil, 4096)
+				}
+				for round := range 2 {
+					p.write(out)
+					time.Sleep(time.Minute)
+					if ready := n.ready("q"); ready != 20 {
+						t.Errorf("round %d: the queue has %d of 20 messages", round, ready)
+					}
+				}
+			})
+		})
+	}
+}
+
+// TestNumbersOfAnOpenTransactionAreNoCopies, though later ones of other channels arrive before its commit.
+func TestNumbersOfAnOpenTransactionAreNoCopies(t *testing.T) {
+	p := newNumbered(t, newNode(t))
+	first := p.stage(p.transactional(), "", 1)
+	p.send(true, 2)
+	second := p.stage(p.transactional(), "", 3)
+	for _, ch := range []*amqp.Channel{p.stage(p.transactional(), "", 4), second, first} {
+		if err := ch.TxCommit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.send(true, 1, 2, 3, 4)
+	p.holds("2 4 3 1")
 }
