@@ -136,7 +136,7 @@ func TestWaitingGivesBackWhatItTook(t *testing.T) {
 			e := queue.Effect{Kind: queue.Answer, To: me, Consumer: 3, Request: r.Uint32()}
 			if r.IntN(8) > 0 {
 				e = queue.Effect{
-					Kind: queue.Deliver, To: me, Consumer: 3, Channel: 2, NoAck: true, Queue: 5, Number: number, Count: r.Uint32N(9) + 1,
+					Kind: queue.Deliver, To: me, Consumer: 3, Channel: 2, NoAck: r.IntN(2) == 0, Queue: 5, Number: number, Count: r.Uint32N(9) + 1,
 					Index: r.Uint64N(1 << 40), Offset: r.Uint32(), Stride: r.Uint32(), Redelivered: r.IntN(2) == 0,
 					Deliveries: r.Uint32N(2), Acquired: r.Uint32N(2), Ready: r.Uint64N(2),
 				}

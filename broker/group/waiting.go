@@ -26,6 +26,7 @@ const (
 	packedRedelivered
 	packedCounts
 	packedReady
+	packedNoAck // changes with queue.Keep
 )
 
 func (w *packedEffects) empty() bool { return w.at == len(w.data) }
@@ -51,6 +52,9 @@ func (w *packedEffects) push(e *queue.Effect) {
 	flags := byte(0)
 	if e.Redelivered {
 		flags |= packedRedelivered
+	}
+	if e.NoAck {
+		flags |= packedNoAck
 	}
 	if e.Deliveries > 0 || e.Acquired > 0 {
 		flags |= packedCounts
@@ -94,6 +98,7 @@ func (w *packedEffects) unpack() queue.Effect {
 		return e
 	}
 	e := w.like
+	e.NoAck = flags&packedNoAck != 0
 	w.index += uint64(w.varint())
 	w.number += uint64(w.varint())
 	e.Index, e.Number = w.index, w.number
