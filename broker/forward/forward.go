@@ -257,10 +257,11 @@ func (f *Forwarder) send(o *outbox, b *batch) {
 		f.begin(o, &b.from, l)
 	}
 	f.propose(o)
-	if b.more && len(b.letters) == 0 {
-		return // a letter cannot be read: the next wake-up retries
+	if !b.more || len(b.letters) > 0 {
+		f.fetch(b.from.ID)
+	} else if !o.waiting { // a letter cannot be read: a retry round ends with a fetch
+		f.pause(b.from.ID, o)
 	}
-	f.fetch(b.from.ID)
 }
 
 // begin publishes one letter.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
@@ -74,4 +76,19 @@ func TestARefusedLetterStays(t *testing.T) {
 	if !o.stuck[2] || !slices.Equal(o.done, []span{{1, 1}, {3, 3}}) {
 		t.Errorf("settled: %v; to be retried: %v", o.done, o.stuck)
 	}
+}
+
+// TestAFailedReadIsRepeated, though no further message dies.
+func TestAFailedReadIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, to := &faultyLog{unreadable: syscall.EMFILE}, &narrow{share: 1 << 20, limit: math.MaxInt}
+		f, _ := outboxesOn(t, log, to, 1)
+		f.goOn()
+		log.unreadable = nil
+		time.AfterFunc(time.Minute, f.Close)
+		f.run()
+		if len(to.arrived) == 0 {
+			t.Error("the letters stay in their outbox")
+		}
+	})
 }
