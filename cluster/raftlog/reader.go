@@ -22,7 +22,8 @@ func (a *applier) reader() oplog.Reader {
 				err = oplog.ErrGone
 			}
 			if err != nil {
-				return nil, 0, fmt.Errorf("group %d, entry %d: %w", group, s.Index, err)
+				a.member.damaged(err)
+				return nil, 0, fmt.Errorf("group %d, entry %d: %w", group, s.Index, damage(err))
 			}
 			index, last = s.Index, b
 		}

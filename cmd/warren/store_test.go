@@ -307,15 +307,15 @@ func TestAGetGoesPastADamagedMessage(t *testing.T) {
 	p.stop()
 }
 
-// damageEntry spoils the entry of a log that has a text.
-func damageEntry(t *testing.T, dir, text string) {
+// damageEntry spoils the entry of a log that has a text, and returns its group.
+func damageEntry(t *testing.T, dir, text string) (damaged uint64) {
 	t.Helper()
 	s, err := store.Open(dir, store.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := 0
-	for group := uint64(1); group <= 2; group++ {
+	for group := uint64(1); group <= 6; group++ {
 		log := entries.New(s, group).Current()
 		last, _, _, err := log.Last()
 		if err != nil {
@@ -323,8 +323,8 @@ func damageEntry(t *testing.T, dir, text string) {
 		}
 		for index := uint64(1); index <= last; index++ {
 			if e, err := log.Get(index); err == nil && strings.Contains(string(e.Data), text) {
-				found++
-				if err := s.DB.Set(keys.Generation{Group: group}.Entry(nil, index), []byte("?"), pebble.Sync); err != nil {
+				found, damaged = found+1, group
+				if err := s.DB.Set(keys.Generation{Group: group, Number: log.Generation()}.Entry(nil, index), []byte("?"), pebble.Sync); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -333,6 +333,7 @@ func damageEntry(t *testing.T, dir, text string) {
 	if err := s.Close(); err != nil || found != 1 {
 		t.Fatalf("%d entries have %q; %v", found, text, err)
 	}
+	return damaged
 }
 
 // TestADamagedGroupRefusesAndOthersServe: the snapshot of one of the two groups is gone. Its queues refuse, and everybody who asks hears

@@ -82,7 +82,8 @@ type Machine interface {
 }
 
 // Reader reads bytes that were live when it was created, concurrently with the machine. It also returns the log time of their entry; 0 if
-// unknown. Bytes that have died since may yield ErrGone. The caller owns the bytes. Only one goroutine at a time may use it.
+// unknown. Bytes that have died since may yield ErrGone. Damage has the same effect as in Log.Read. The caller owns the bytes. Only one
+// goroutine at a time may use it.
 type Reader func(Span) (data []byte, timeMs int64, err error)
 
 // Log orders the commands of one group.
