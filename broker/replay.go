@@ -95,6 +95,7 @@ func (b *Broker) awaitReplay(ctx context.Context, memory *topology.Queue, revisi
 }
 
 // answerReplay answers awaitReplay, which sends a replayKey as two 8-byte numbers. A leader that has not seen the binding yet is asked again.
+// A damaged one may have skipped messages, so it leaves the answer to the next leader.
 func (b *Broker) answerReplay(of *group.Group, asked []byte, done func([]byte, bool)) {
 	if len(asked) != 16 {
 		done(nil, true)
@@ -106,7 +107,7 @@ func (b *Broker) answerReplay(of *group.Group, asked []byte, done func([]byte, b
 		if x, e := key.find(c); e != nil {
 			b.replayOnce(of, s, x, e, message.FlagRedelivered)
 		}
-		done(nil, b.replays(of) && c.Revision >= key.revision)
+		done(nil, b.replays(of) && group.Serves(of.Damage()) && c.Revision >= key.revision)
 	}) != nil {
 		done(nil, false)
 	}

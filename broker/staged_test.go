@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -250,14 +251,8 @@ func (l *stagedLog) Read(s oplog.Span) ([]byte, error) {
 	return l.entries[s.Index-1][s.Offset:][:s.Length], nil
 }
 
-func (l *stagedLog) Near(s oplog.Span) ([]byte, bool) {
-	data, err := l.Read(s)
-	return data, err == nil
-}
-
 func (*stagedLog) Now() int64            { return time.Now().UnixMilli() }
 func (*stagedLog) Reader() oplog.Reader  { return nil }
-func (*stagedLog) Damage() error         { return nil }
 func (*stagedLog) Account(uint64, int64) {}
 
 // stagedCopy is one member of a stagedLog.
@@ -266,6 +261,26 @@ type stagedCopy struct {
 	machine oplog.Machine
 	tasks   lane
 	leading int // the term that its machine leads; guarded by mu
+	damaged atomic.Bool
+}
+
+func (c *stagedCopy) Damage() error {
+	if c.damaged.Load() {
+		return oplog.ErrDamaged
+	}
+	return nil
+}
+
+func (c *stagedCopy) Read(s oplog.Span) ([]byte, error) {
+	if err := c.Damage(); err != nil {
+		return nil, err
+	}
+	return c.stagedLog.Read(s)
+}
+
+func (c *stagedCopy) Near(s oplog.Span) ([]byte, bool) {
+	data, err := c.Read(s)
+	return data, err == nil
 }
 
 func (c *stagedCopy) tell(term int) {

@@ -63,7 +63,7 @@ type Search struct {
 const stretches = 1000
 
 // Next continues until visit returns false, the queue ends, or a message is finished after the deadline. All visited messages are before
-// End. An error means that the group does not answer.
+// End. An error means that the group does not answer, or that the next message must be read from another member.
 func (s *Search) Next(ctx context.Context, nowMs int64, deadline time.Time, visit func(*Message) bool) error {
 	for going := true; going && !s.Done; {
 		v, err := s.view(ctx)
@@ -72,12 +72,19 @@ func (s *Search) Next(ctx context.Context, nowMs int64, deadline time.Time, visi
 		}
 		again := false
 		v.Each(func(at *queue.Stretch, record []byte, timeMs int64, failed error) bool {
+			if failed != nil && !group.Serves(s.Group.Damage()) {
+				err = failed
+				return false
+			}
 			if again = s.misses(at.Place, failed); again {
 				return false
 			}
 			going = s.look(at, record, timeMs, failed, nowMs, visit) && !time.Now().After(deadline) && ctx.Err() == nil
 			return going
 		})
+		if err != nil {
+			return err
+		}
 		if going && !again {
 			s.End, s.Done = v.End, !v.More
 		}
