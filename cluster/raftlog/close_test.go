@@ -1,9 +1,13 @@
 package raftlog
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/warrenmq/warren/store/entries"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // TestAClosedMemberWritesNoMore: a member is closed for a new era while a state comes in, which its machine is slow to restore. What it then
@@ -52,6 +56,29 @@ func TestAClosedMemberTellsWhetherItHadLeft(t *testing.T) {
 			n := c.nodes[id]
 			if c.must(n.log.Close()); n.host.Left(1) != left {
 				t.Errorf("node %d has left: %v", id, !left)
+			}
+		}
+	})
+}
+
+// TestClosingHidesNoDamage: whoever fails to read a message, and is told of no damage, concludes that no member has it.
+func TestClosingHidesNoDamage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, small).long()
+		c.leader(0)
+		for id, known := range map[uint64]bool{1: true, 2: false} {
+			m, err := c.nodes[id].host.member(theGroup)
+			if c.must(err); known {
+				m.damaged(entries.ErrDamaged)
+			}
+			c.must(m.Do(func() {
+				if time.Sleep(time.Second); !known { // Close waits for this
+					m.damaged(entries.ErrDamaged)
+				}
+			}))
+			c.must(m.Close())
+			if err := m.Propose(oplog.Batch{}); !m.unfit() || !errors.Is(err, oplog.ErrClosed) {
+				t.Errorf("known before: %v, damage: %v, a proposal: %v", known, m.Damage(), err)
 			}
 		}
 	})

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -86,7 +87,7 @@ type member struct {
 	following       bool   // another member leads, or none
 	elected         uint64 // the last term in which it led; 0: none
 	unannouncedTerm uint64 // term in which it leads, until the machine is notified; then 0
-	refuses         error  // why proposals are rejected
+	refuses         error  // damage for which proposals are rejected
 	partialDamage   error  // damage despite which the group keeps serving
 }
 
@@ -218,10 +219,7 @@ func (m *member) Account(index uint64, bytes int64) { m.applier.segments.Account
 func (m *member) Damage() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if errors.Is(m.refuses, oplog.ErrDamaged) {
-		return m.refuses
-	}
-	return m.partialDamage
+	return cmp.Or(m.refuses, m.partialDamage)
 }
 
 // unfit reports whether the member must not lead because of damage.
@@ -261,7 +259,7 @@ func (m *member) endIfDrained() {
 func (m *member) Close() error {
 	m.mu.Lock()
 	closed := m.closing
-	m.closing, m.refuses = true, oplog.ErrClosed
+	m.closing = true
 	m.mu.Unlock()
 	if closed {
 		return nil

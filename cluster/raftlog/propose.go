@@ -1,6 +1,8 @@
 package raftlog
 
 import (
+	"cmp"
+
 	"github.com/warrenmq/warren/store/oplog"
 	"github.com/warrenmq/warren/store/scratch"
 )
@@ -8,12 +10,12 @@ import (
 // Propose implements oplog.Log.
 func (m *member) Propose(b oplog.Batch) error {
 	m.mu.Lock()
-	if m.refuses != nil || m.following || m.unannouncedTerm != 0 {
-		err := m.refuses
-		m.mu.Unlock()
-		if err == nil {
-			err = oplog.ErrNotLeading
+	if m.closing || m.refuses != nil || m.following || m.unannouncedTerm != 0 {
+		err := cmp.Or(m.refuses, oplog.ErrNotLeading)
+		if m.closing {
+			err = oplog.ErrClosed
 		}
+		m.mu.Unlock()
 		return err
 	}
 	m.waiting = append(m.waiting, b)
