@@ -292,6 +292,7 @@ func (m *member) handOver(among []uint64) {
 		able = staying
 	}
 	if len(able) > 0 {
+		able = append(m.serving(able), able...) // the first of equals is chosen: two damaged members must not choose each other
 		m.raft.TransferLeader(slices.MaxFunc(able, func(a, b uint64) int { return cmp.Compare(known[a].Match, known[b].Match) }))
 	}
 }

@@ -127,3 +127,18 @@ func TestAnEntryRotsThatAMemberLacks(t *testing.T) {
 		})
 	}
 }
+
+// TestADamagedLeaderPrefersAnIntactMember, also before the other one has asked for its release.
+func TestADamagedLeaderPrefersAnIntactMember(t *testing.T) {
+	seeded(t, 1)
+	p := ledByTheFirst(t)
+	term := p.stage.actors[1].member.term
+	for _, id := range []uint64{2, 1} {
+		p.stage.actors[id].member.damaged(oplog.ErrDamaged)
+		must(t, p.run(electionTicks))
+	}
+	if intact := p.stage.actors[3].member; !intact.leading || intact.term != term+1 {
+		t.Errorf("after term %d:\n%s", term, p.status())
+	}
+	must(t, p.stage.end())
+}
