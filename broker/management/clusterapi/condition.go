@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/english"
+	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
@@ -26,6 +27,7 @@ type condition struct {
 	Expiry   map[string]int64 `json:"expiry"`              // when certificates expire, in milliseconds, by purpose
 	CAEndMs  int64            `json:"ca_end_ms,omitempty"` // when the CA of its inter-node certificate expires
 	Damage   []string         `json:"damage"`
+	Refusing []uint64         `json:"refusing,omitempty"` // groups that it cannot lead, because its copies are damaged
 	StallMs  int64            `json:"stall_ms,omitempty"` // how long its disk has completed no write
 	Closed   []string         `json:"closed,omitempty"`   // encrypted vhosts that it cannot open, and why
 	Unfit    []string         `json:"unfit,omitempty"`    // open ones that the current master key could not reopen, and why
@@ -45,6 +47,11 @@ type condition struct {
 func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) {
 	c := condition{Version: s.Own, Expiry: map[string]int64{}, Damage: s.Damages(), Low: s.low(), Full: s.Registry.Full()}
 	c.Alarms = api.Each(s.Alarms.Here(), limits.Kind.String)
+	for id, damage := range s.Damaged() {
+		if !group.Serves(damage) {
+			c.Refusing = append(c.Refusing, id)
+		}
+	}
 	for _, l := range s.Listeners() {
 		if !l.Expiry.IsZero() {
 			c.Expiry[l.Protocol+" on "+l.Addr.String()] = l.Expiry.UnixMilli()

@@ -82,6 +82,7 @@ func (q *request) examine() (*api.Answer, error) {
 	names, queues := s.Names(), s.queuesOfGroups()
 	groups := s.groupViews(q.Context())
 	for _, g := range groups {
+		g.recordDamaged(all)
 		list = append(list, g.complaints(names, queues[g.id])...)
 	}
 	for _, n := range s.Nodes.Nodes() {
@@ -141,7 +142,9 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 		say(isError, "node "+n.Name+" does not answer, and is not known to be dead", "wait some seconds: a node that has just died is shown as down once its lease ends, if etcd can be reached. Then look at its log and its load, and at the network between the nodes")
 		return list
 	}
-	if n.Drained {
+	if n.Drained && len(c.Damage) > 0 {
+		say(isWarning, "node "+n.Name+" is drained", "see to its damage first: a node that has to begin anew drains itself, also after a revive")
+	} else if n.Drained {
 		say(isWarning, "node "+n.Name+" is drained: it leads nothing and takes no clients", "rabbitmq-upgrade revive on it, when the work on it is done")
 	}
 	if stalled := time.Duration(c.StallMs) * time.Millisecond; stalled >= diskStalls {
@@ -252,6 +255,25 @@ func (g *groupView) lacksOnlyRemoved() (some bool) {
 	return some
 }
 
+// recordDamaged records the members that report a damaged copy.
+func (g *groupView) recordDamaged(all map[uint64]*condition) {
+	for node := range g.members {
+		if c := all[node]; c != nil && slices.Contains(c.Refusing, g.id) {
+			g.damaged = append(g.damaged, node)
+		}
+	}
+}
+
+// onlyDamaged reports whether copies are damaged, and no member may have an intact one.
+func (g *groupView) onlyDamaged() bool {
+	for node, m := range g.members {
+		if (m.holds() || m.state == "down" && !m.removed) && !slices.Contains(g.damaged, node) {
+			return false
+		}
+	}
+	return len(g.damaged) > 0 && len(g.mute) == 0
+}
+
 // complaints returns the problems of a group.
 func (g *groupView) complaints(names func(uint64) string, queues int) (list []complaint) {
 	of := fmt.Sprintf("group %d (%s)", g.id, english.Count(queues, "queue"))
@@ -260,7 +282,10 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 	switch {
 	case lost:
 		list = append(list, hopeless)
-	case g.leader == 0 && refused != "":
+	case g.onlyDamaged():
+		return []complaint{{isError, "", of + " has no intact copy: it is damaged on " + strings.Join(named(names, g.damaged), ", "),
+			"if this lasts, run warren backup, remove no data, and see \"When all copies are damaged\" in docs/cluster.md"}}
+	case (g.leader == 0 || slices.Contains(g.damaged, g.leader)) && refused != "":
 		list = append(list, complaint{isError, "", of + " has no leader: what is new for its queues is refused on " + refused, g.leaderAdvice(names)})
 	case g.leader == 0:
 		list = append(list, complaint{isError, "", of + " has no leader: its queues wait", g.leaderAdvice(names)})

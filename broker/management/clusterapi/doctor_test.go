@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -30,5 +31,44 @@ func TestTheEndOfTheCAIsToldEarly(t *testing.T) {
 		if len(list) != min(len(c.advice), 1) || len(list) == 1 && !strings.Contains(list[0].Do, c.advice) {
 			t.Errorf("%s: %+v", name, list)
 		}
+	}
+}
+
+// TestDamageIsNotBlamedOnTheNetwork: two copies are damaged, so the lead comes and goes. The advice depends on the third member.
+func TestDamageIsNotBlamedOnTheNetwork(t *testing.T) {
+	nodes, damaged := []uint64{1, 2, 3}, &condition{Refusing: []uint64{7}}
+	whole := []cluster.GroupMember{{Group: 7, Term: 1, Voters: nodes}}
+	for name, third := range map[string]struct {
+		says      []cluster.GroupMember
+		condition *condition
+		advice    string
+	}{
+		"damaged":                  {whole, damaged, "all copies are damaged"},
+		"empty":                    {[]cluster.GroupMember{{Group: 7}}, &condition{}, "all copies are damaged"},
+		"down":                     {nil, nil, "start the nodes that hold it: 3"},
+		"mute":                     {nil, &condition{}, "start the nodes that hold it: 3"},
+		"damaged in another group": {whole, &condition{Refusing: []uint64{8}}, "wait for the election"},
+	} {
+		for leader := range uint64(2) {
+			said := map[uint64][]cluster.GroupMember{1: {{Group: 7, Term: 1, Voters: nodes, Leader: leader}}, 2: whole}
+			if third.says != nil {
+				said[3] = third.says
+			}
+			alive := map[uint64]bool{1: true, 2: true, 3: third.condition != nil}
+			g := viewGroup(7, cluster.GroupWish{Members: nodes}, said, alive)
+			g.refused = []uint64{2}
+			g.recordMute(said, alive)
+			g.recordDamaged(map[uint64]*condition{1: damaged, 2: damaged, 3: third.condition})
+			if list := g.complaints(func(node uint64) string { return fmt.Sprint(node) }, 1); !strings.Contains(list[0].Do, third.advice) {
+				t.Errorf("%s, led by %d: %v", name, leader, list)
+			}
+		}
+	}
+}
+
+func TestADamagedNodeIsNotToBeRevived(t *testing.T) {
+	list := complaintsOf(cluster.Node{Alive: true, Drained: true}, &condition{answers: true, Damage: []string{"a block"}})
+	if !strings.Contains(list[0].Do, "drains itself") {
+		t.Error(list)
 	}
 }

@@ -43,6 +43,7 @@ type groupView struct {
 	members    map[uint64]*memberView // desired and actual members
 	refused    []uint64               // the nodes that reject new work for it
 	mute       []uint64               // members whose nodes are alive but did not answer
+	damaged    []uint64               // members that cannot lead, because their copies are damaged; see recordDamaged
 	sourceDown bool                   // the only node certain to have all its data is down; it may be no member
 }
 
