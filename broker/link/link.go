@@ -165,7 +165,8 @@ func (l *Links) Pass(to queue.SessionKey, events []group.Event) []group.Event {
 	case w == nil || l.Stays(id):
 		return events
 	}
-	return w.receive(l.Node, 0, to, events)
+	w.receive(l.Node, 0, to, events)
+	return nil
 }
 
 // Room implements group.Gate.

@@ -104,9 +104,7 @@ func (l *Links) events(from uint64, data []byte) error {
 	}
 	replaceOutcome(m.events, unreadable, queue.Unavailable)
 	bytes := bytesOf(m.events)
-	if events := w.receive(from, m.epoch, m.to, m.events); len(events) > 0 {
-		l.Inboxes.Post(m.to, events)
-	}
+	w.receive(from, m.epoch, m.to, m.events)
 	w.taken(m.to, bytes)
 	return nil
 }

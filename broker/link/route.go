@@ -21,6 +21,7 @@ type route struct {
 	group  uint64
 	client *attach.Client
 	share  atomic.Int64
+	turn   chan struct{}              // held from accepting events to posting them, or the next leader's could overtake them
 	timers [attach.Timers]func() bool // their stop functions; owner: the goroutine that carries out actions
 
 	// guarded by mu; see Links.dropDead
@@ -30,7 +31,7 @@ type route struct {
 
 // newRoute makes the route to a group. The caller holds Links.mu.
 func newRoute(l *Links, id uint64) *route {
-	r := &route{links: l, group: id}
+	r := &route{links: l, group: id, turn: make(chan struct{}, 1)}
 	o := attach.Options{Group: id, Node: l.Node, EpochFloor: max(l.First, l.epoch), Patience: l.Patience, Backlog: l.Backlog}
 	if l.Owner != nil {
 		o.Owner = l.Owner(id)
@@ -75,12 +76,19 @@ func (r *route) Propose(b oplog.Batch) error {
 	return err
 }
 
-// receive takes a leader's events for a session, and returns those that are new.
-func (r *route) receive(from, epoch uint64, to queue.SessionKey, events []group.Event) []group.Event {
+// receive takes a leader's events for a session, and posts those that are new.
+func (r *route) receive(from, epoch uint64, to queue.SessionKey, events []group.Event) {
+	r.turn <- struct{}{}
 	r.mu.Lock()
 	events = r.client.Receive(from, epoch, to, events)
-	r.end()
-	return events
+	r.share.Store(int64(r.client.Share())) // a session that the events wake looks at it
+	r.mu.Unlock()
+	if len(events) > 0 {
+		r.links.Inboxes.Post(to, events)
+	}
+	<-r.turn
+	r.mu.Lock()
+	r.finish()
 }
 
 // taken records that bytes have reached a session.
