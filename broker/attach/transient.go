@@ -63,7 +63,7 @@ func (s *session) groupLost(id uint64) (events []group.Event) {
 	}
 	for i := range s.pending {
 		if p := &s.pending[i]; !p.applied {
-			add(queue.Effect{Kind: queue.Applied, Number: p.batch.From.Seq + s.base})
+			add(queue.Effect{Kind: queue.Applied, Outcome: queue.NoQueue, Number: p.batch.From.Seq + s.base})
 		}
 	}
 	s.drop()

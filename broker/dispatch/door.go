@@ -52,7 +52,7 @@ type Groups interface {
 }
 
 // Door gathers the commands of one session for each group, and submits them as numbered batches, one burst at a time. It is owned by one
-// goroutine, except for Answered, LetGo, Await, Behind, Visited and Close.
+// goroutine, except for Answered, Lost, LetGo, Await, Behind, Visited and Close.
 type Door struct {
 	key    queue.SessionKey
 	groups Groups

@@ -166,7 +166,7 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 			return err
 		}
 		if m.Flags&message.FlagProducer != 0 && (p.Old == nil || !p.Old()) {
-			p.tellUnsent(backend)
+			p.tellUnsent(backend, m.Sequence)
 		}
 		backend.batch.CountElsewhere(i > 0 && p.Counting()) // the first group counts it
 		if backend.prepareLong(m) {

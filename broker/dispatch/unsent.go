@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"sync/atomic"
+
 	"github.com/warrenmq/warren/broker/queue"
 )
 
@@ -11,7 +13,9 @@ import (
 // unsent is the sequence numbers that were rejected.
 type unsent struct {
 	queue.Numbers
-	version int // how often they changed
+	version int         // how often they changed
+	highest uint64      // of the numbers that were published
+	lost    atomic.Bool // see Lost
 }
 
 // unsentMost is how many spans of numbers a session remembers. Beyond that, spans are merged: an accepted message between them is
@@ -32,8 +36,18 @@ func (d *Door) UnsentSpan(first, last uint64) {
 	d.unsent.version++
 }
 
+// Lost records that a submitted batch was lost with its group. It may have had any number so far. It may be called from any goroutine.
+func (d *Door) Lost() { d.unsent.lost.Store(true) }
+
+func (d *Door) noteLost() {
+	if u := &d.unsent; u.lost.Swap(false) && u.highest > 0 {
+		d.UnsentSpan(1, u.highest)
+	}
+}
+
 // UnsentCommand returns the command that must precede numbered messages which bypass Publish; nil if there is none.
 func (p *Publisher) UnsentCommand() *queue.Unsent {
+	p.noteLost()
 	if p.unsent.version == 0 || p.Old != nil && p.Old() {
 		return nil
 	}
@@ -47,7 +61,9 @@ func (d *Door) unpublished(l *Backend, data []byte) error {
 }
 
 // tellUnsent sends the rejected numbers to a group before a numbered message, if they have changed.
-func (d *Door) tellUnsent(l *Backend) {
+func (d *Door) tellUnsent(l *Backend, sequence uint64) {
+	d.noteLost()
+	d.unsent.highest = max(d.unsent.highest, sequence)
 	if l.told != d.unsent.version {
 		l.told = d.unsent.version
 		l.Do(&queue.Unsent{Numbers: d.unsent.Clone()})

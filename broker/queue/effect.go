@@ -35,7 +35,7 @@ const (
 	Gone
 	// Unknown: messages are parked for Queue, which is not in the machine. The leader must declare it, or delete it if it does not exist.
 	Unknown
-	// Applied: the batch Number of the session has taken effect.
+	// Applied: the batch Number of the session has taken effect. With the Outcome NoQueue, it was lost with its group.
 	Applied
 	// WakeAt: a Tick is wanted at log time Number.
 	WakeAt

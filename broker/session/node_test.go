@@ -15,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/rs/zerolog"
 
+	"github.com/warrenmq/warren/broker/attach"
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/group"
@@ -39,6 +40,7 @@ type node struct {
 	slow     atomic.Bool   // what it takes is on the disk after syncTime
 	damaged  atomic.Bool   // there is no way to the group
 	refuses  atomic.Bool   // the group takes nothing new
+	dead     atomic.Bool   // batches are answered as if the group had died with its node
 	deaf     time.Duration // after which the group hears of changes of the metadata
 
 	mu     sync.Mutex // guards what follows
@@ -183,6 +185,9 @@ func (n *node) Propose(b oplog.Batch) error {
 	if n.early.Store(b.Early); !b.Early {
 		n.synced.Add(1)
 	}
+	if n.dead.Load() {
+		return n.lose(b)
+	}
 	if n.refuses.Load() {
 		to := queue.SessionKey{Node: b.From.Node, Session: b.From.Session}
 		rest, turned, err := queue.RejectNew(b.Data, true, true, func(e queue.Effect) {
@@ -197,6 +202,15 @@ func (n *node) Propose(b oplog.Batch) error {
 		}
 	}
 	return n.take(b)
+}
+
+// lose answers a batch as the route to a dead group does. The group only learns its number.
+func (n *node) lose(b oplog.Batch) error {
+	route := attach.NewClient(attach.Options{Group: 1, Node: b.From.Node, Owner: b.From.Node + 1})
+	route.Lives(map[uint64]uint64{})
+	said, err := route.Propose(b, true)
+	n.env.Inboxes.Post(queue.SessionKey{Node: b.From.Node, Session: b.From.Session}, said)
+	return errors.Join(err, n.take(oplog.Batch{From: b.From, Data: queue.Encode(&queue.Detach{})}))
 }
 
 // take hands a batch to the group.

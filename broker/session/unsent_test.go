@@ -23,6 +23,7 @@ func TestRefusedNumbersComeAgain(t *testing.T) {
 			return old
 		},
 		"a group that takes nothing": func(n *node) *atomic.Bool { return &n.refuses },
+		"a group whose node is gone": func(n *node) *atomic.Bool { return &n.dead },
 		"a test that wants refusals": func(n *node) *atomic.Bool {
 			wanted := &atomic.Bool{}
 			n.env.Nack = wanted.Load

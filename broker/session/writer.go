@@ -100,6 +100,9 @@ func (w *writer) Post(events []group.Event) {
 			door.LetGo(e.Group)
 			continue
 		}
+		if e.Outcome == queue.NoQueue {
+			door.Lost()
+		}
 		door.Answered(e.Group, e.Number)
 	}
 	if n > 0 {
