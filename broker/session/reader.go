@@ -56,7 +56,7 @@ type reader struct {
 	leaves    bool           // the client is closing the connection: quotas are ignored
 	consumed  bool           // the client has started a consumer of a queue
 
-	delayed map[uint16]sequences // of messages that had to wait, by channel, until another channel publishes
+	delayed map[uint16]uint64 // the highest producer sequence number that had to wait, by channel, until another channel publishes
 }
 
 // errOver stops the reader normally.

@@ -32,14 +32,11 @@ func (r *reader) unsent(properties protocol.Properties) {
 // sequences are the lowest and the highest producer sequence number of some messages; 0 if none has one.
 type sequences struct{ first, last uint64 }
 
-func (s sequences) with(n uint64) sequences {
-	return sequences{min(cmp.Or(s.first, n), n), max(s.last, n)}
-}
-
 // noteSequence records the number of the message that a transactional channel is publishing.
 func (r *reader) noteSequence(c *channel) {
 	if n, ok := r.sequenceOf(c.content.properties); ok {
-		c.tx.sequences = c.tx.sequences.with(n)
+		s := &c.tx.sequences
+		s.first, s.last = min(cmp.Or(s.first, n), n), max(s.last, n)
 		r.noteDelayed(c.number, n)
 	}
 }
@@ -65,16 +62,17 @@ func (r *reader) noteBuffered(f protocol.Frame) {
 
 func (r *reader) noteDelayed(channel uint16, n uint64) {
 	if r.delayed == nil {
-		r.delayed = map[uint16]sequences{}
+		r.delayed = map[uint16]uint64{}
 	}
-	r.delayed[channel] = r.delayed[channel].with(n)
+	r.delayed[channel] = max(r.delayed[channel], n)
 }
 
 // noteOvertaken records the numbers on other channels that a message of c may overtake. Their queues would drop them as duplicates.
+// It includes all lower numbers to keep them in one span: each change writes all spans to the log.
 func (r *reader) noteOvertaken(c *channel) {
-	for number, s := range r.delayed {
+	for number, last := range r.delayed {
 		if number != c.number {
-			r.unsentAll(s)
+			r.door.UnsentSpan(1, last)
 			delete(r.delayed, number)
 		}
 	}

@@ -221,10 +221,7 @@ func TestNumbersThatWaitOnAChannelAreNoCopies(t *testing.T) {
 				go p.deliveries(new(atomic.Int64))
 				out := hold(n)
 				for i := range int64(20) {
-					channel := uint16(1 + i/5%2)
-					props := protocol.AppendWithHeaders(nil, (&protocol.PropertyList{}).Append(nil), protocol.AppendField(nil, "x-producer-seq", i+1))
-					out = protocol.AppendMethodFrame(out, channel, &protocol.BasicPublish{RoutingKey: []byte("q")})
-					out = protocol.AppendContent(out, channel, props, nil, 4096)
+					out = appendNumbered(out, uint16(1+i/5%2), i+1)
 				}
 				for round := range 2 {
 					p.write(out)
@@ -251,4 +248,34 @@ func TestNumbersOfAnOpenTransactionAreNoCopies(t *testing.T) {
 	}
 	p.send(true, 1, 2, 3, 4)
 	p.holds("2 4 3 1")
+}
+
+// TestOvertakingCostsLittleLog, however often it has happened on the connection.
+func TestOvertakingCostsLittleLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0, field("x-producer-id", "p"))
+		p.fill("q", 0)
+		p.send(2, &protocol.ChannelOpen{}, &protocol.TxSelect{})
+		go p.deliveries(new(atomic.Int64))
+		synctest.Wait()
+		n.hold()
+		defer n.lift()
+		var sizes []int64
+		for i := range int64(10) {
+			p.write(appendNumbered(appendNumbered(nil, 2, 2*i+1), 1, 2*i+2))
+			synctest.Wait()
+			sizes = append(sizes, n.waiting.Swap(0))
+		}
+		if sizes[9] == 0 || sizes[9] > sizes[0] {
+			t.Errorf("bytes for each message: %v", sizes)
+		}
+	})
+}
+
+// appendNumbered appends the frames of a numbered message for the queue q.
+func appendNumbered(out []byte, channel uint16, n int64) []byte {
+	props := protocol.AppendWithHeaders(nil, (&protocol.PropertyList{}).Append(nil), protocol.AppendField(nil, "x-producer-seq", n))
+	out = protocol.AppendMethodFrame(out, channel, &protocol.BasicPublish{RoutingKey: []byte("q")})
+	return protocol.AppendContent(out, channel, props, nil, 4096)
 }
