@@ -401,7 +401,8 @@ linters:
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-session:
           {list-mode: lax, files: ["**/broker/session/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/dispatch$,
+           allow: [github.com/warrenmq/warren/broker/attach$, # for tests
+             github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/dispatch$,
              github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/events$, github.com/warrenmq/warren/broker/group$,
              github.com/warrenmq/warren/broker/ledger$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/matching$,
              github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/routing$,
