@@ -15,7 +15,7 @@ import (
 )
 
 // own are flags of warren cluster, and what other programs in these files are told.
-var own = []string{"authority", "valid", "revoke", "force"}
+var own = []string{"authority", "valid", "revoke", "force", "partly"}
 
 // asking are flags of warren ctl and its other names.
 var asking = []string{"formatter", "url", "force", "vhost-pattern", "queue-pattern"}
