@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestKeysWithAPassword are opened in each form that OpenSSL writes, and with no other password.
+// TestKeysWithAPassword are opened in each form that OpenSSL and Java write, and with no other password.
 func TestKeysWithAPassword(t *testing.T) {
 	keys, err := filepath.Glob("testdata/*.key")
 	if err != nil || len(keys) < 6 {
@@ -37,7 +37,7 @@ func TestFilesThatAreNotSupported(t *testing.T) {
 		pair              Pair
 		authorities, want string
 	}{
-		{Pair{good.Cert, dir + "sha512.key"}, "", "openssl pkcs8"},
+		{Pair{good.Cert, dir + "md5.key"}, "", "openssl pkcs8"},
 		{Pair{good.Cert, dir + "pbes1.key"}, "", "openssl pkcs8"},
 		{Pair{Cert: dir + "ed448.pem"}, "", "P-256"},
 		{Pair{dir + "brainpool.pem", good.Key}, "", "P-256"},
