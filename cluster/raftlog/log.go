@@ -34,6 +34,7 @@ type raftLog struct {
 	bytes      int             // of recent
 	handed     uint64          // raft has passed the entries up to here on to be applied
 	read       uint64          // bytes of entries that were read from the disk
+	round      *round          // that limits those reads at present: see limitReads
 	reread     reread          // what raft is likely to ask for again
 	wanted     bool            // raft asked for a snapshot, and none was usable
 	unreadable uint64          // the last entry that was found damaged
@@ -234,8 +235,11 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		return true
 	}
 	if first := l.recentFirst(); lo < first {
+		if l.round.hasReadEnough() {
+			return nil, nil
+		}
 		err := l.entries.Range(lo, min(hi, first), func(e entries.Entry) bool { return add(l.noteRead(toRaft(e), maxSize)) })
-		l.read += size
+		l.countRead(size)
 		if err != nil {
 			return nil, l.readError(lo+uint64(len(list)), err)
 		}

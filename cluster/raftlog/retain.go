@@ -124,13 +124,3 @@ func (m *member) needsKept(pr *tracker.Progress) bool {
 	passed := pr.State != tracker.StateReplicate && m.log.head != nil && reached(pr) < m.log.head.Index
 	return m.keepsFor(pr) && (passed || reached(pr) < m.trail)
 }
-
-// readMax is how much a round reads from the disk for members that catch up. Beyond it, their responses wait for the next round, because
-// nothing is sent before a round ends, not even heartbeats.
-const readMax = 2 << 20
-
-// needsDiskRead reports whether raft would answer a message with entries from the disk.
-func (m *member) needsDiskRead(message *raftpb.Message) bool {
-	accepts := message.GetType() == raftpb.MsgAppResp && !message.GetReject()
-	return accepts && message.GetFrom() != m.host.Node && message.GetIndex()+1 < m.log.recentFirst()
-}

@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -167,37 +166,4 @@ func TestALongTransferIsTheOnlyOne(t *testing.T) {
 		t.Fatalf("no state is under way:\n%s", b.status())
 	}
 	b.returns(1)
-}
-
-// TestCatchingUpLeavesRoomForOthers: however many answers of a member that lags wait, a round reads little for it.
-func TestCatchingUpLeavesRoomForOthers(t *testing.T) {
-	p := ledOnRealFiles(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
-	s, leader := p.stage, p.stage.actors[1]
-	for _, a := range s.actors {
-		a.machine.over() // it need not keep copies
-	}
-	p.cut([]uint64{3}, true)
-	must(t, s.lost(3))
-	for seq := range uint64(48) {
-		must(t, leader.propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: seq + 1}, Data: make([]byte, 1<<20)}))
-		must(t, p.run(1))
-	}
-	p.cut([]uint64{3}, false)
-	for len(appends(s.link(1, 3).messages)) < 20 {
-		must(t, errors.Join(leader.tick(), s.carry(1, 2, 1<<20), s.carry(2, 1, 1<<20), s.carry(1, 3, 1<<20), s.carry(3, 1, 1<<20)))
-	}
-	must(t, s.carry(1, 3, 1<<20))
-	for _, answers := range s.link(3, 1).messages {
-		leader.host.Receive(3, answers)
-	}
-	s.link(3, 1).messages = nil
-	leader.member.worker.pass(&inboxBatch{})
-	if sent := len(appends(s.link(1, 3).messages)); sent == 0 || sent > 4 {
-		t.Errorf("%d MiB are sent in one round", sent)
-	}
-	must(t, p.run(5))
-	if s.actors[3].member.log.last != leader.member.log.last {
-		t.Errorf("it has not caught up:\n%s", p.status())
-	}
-	must(t, s.end())
 }

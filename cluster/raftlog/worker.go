@@ -176,18 +176,16 @@ func (w *worker) handleStep(r *round, s *step) {
 			r.send(m, message)
 			continue
 		}
-		if r.read >= readMax && m.needsDiskRead(message) {
+		if r.hasReadEnough() && m.needsDiskRead(message) {
 			w.queueSteps([]step{{member: m, messages: []*raftpb.Message{message}}})
 			continue
 		}
 		if !m.admits(r, message) {
 			continue
 		}
-		before := m.log.read
-		if err := m.raft.Step(message); err != nil {
+		if err := m.stepWithin(r, message); err != nil {
 			m.logger.Debug().Err(err).Stringer("message", message.GetType()).Msg("raft did not take a message")
 		}
-		r.read += m.log.read - before
 		if message.GetType() == raftpb.MsgStorageAppendResp && message.GetIndex() > 0 {
 			m.applier.progress.written.Store(message.GetIndex())
 		}
@@ -229,7 +227,7 @@ func (m *member) advance(r *round) {
 	if m.closed {
 		return
 	}
-	m.propose()
+	m.limitReads(r, m.propose)
 	m.ready(r)
 	m.syncEarly(r)
 	m.endIfDrained()
