@@ -50,8 +50,14 @@ func (h *hosted) serve(when string) {
 // doctorSays waits until the doctor says something.
 func (h *hosted) doctorSays(i int, what string) {
 	h.t.Helper()
+	var said string
+	defer func() {
+		if !strings.Contains(said, what) {
+			h.t.Logf("the doctor last said:\n%s", said)
+		}
+	}()
 	within(h.t, clusterPatience, "the doctor says: "+what, func() bool {
-		said, _ := h.ctl(i, "doctor")
+		said, _ = h.ctl(i, "doctor")
 		return strings.Contains(said, what)
 	})
 }
