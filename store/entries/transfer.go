@@ -39,7 +39,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // View is a consistent view of a group at one moment. Later changes do not show.
 type View struct {
-	Head    Head // of the newest snapshot
+	Head Head // of the newest snapshot
+	// Skip is asked when the entries from <= index < to cannot be read. If it returns nil, Send leaves them out. Unset, damage ends Send.
+	Skip    func(from, to uint64, damage error) error
 	entries *Store
 	at      *pebble.Snapshot
 }
@@ -88,18 +90,64 @@ func (v *View) Send(w io.Writer) error {
 }
 
 func (v *View) sendEntries(s *sender) error {
-	err := v.entries.iterate(v.at, 0, v.Head.Index+1, func(it *pebble.Iterator) error {
-		for ok := it.First(); ok && s.err == nil; ok = it.Next() {
-			e, value, err := entryAt(it)
+	lower, upper := v.entries.generation.Entries(0, v.Head.Index+1)
+	scan := store.NewScan(v.at, lower, upper)
+	defer scan.Close()
+	for from := uint64(0); s.err == nil; {
+		index, value, err := v.nextEntry(scan, from)
+		if err != nil || value == nil {
+			return v.entries.explain(err)
+		}
+		s.write(binary.LittleEndian.AppendUint64([]byte{recordEntry}, index))
+		s.lengthAnd(value)
+		from = index + 1
+	}
+	return s.err
+}
+
+// nextEntry returns the next readable entry, at from or later, and its stored value, which is borrowed; nil at the end.
+func (v *View) nextEntry(scan *store.Scan, from uint64) (index uint64, value []byte, err error) {
+	var damage error
+	for {
+		e := Entry{Index: v.Head.Index + 1}
+		key, value, err := scan.Next()
+		if key != nil && err == nil {
+			e, err = parse(key, value)
+		}
+		switch {
+		case err == nil && damage != nil:
+			return e.Index, value, v.Skip(from, e.Index, damage)
+		case v.Skip == nil || !errors.Is(err, ErrDamaged):
+			return e.Index, value, err
+		case damage == nil: // a failing disk is slow: do not look for the end of the damage in vain
+			damage = err
+			if err := v.Skip(from, from+1, damage); err != nil {
+				return 0, nil, err
+			}
+		}
+	}
+}
+
+// CheckTail reads the entries after the newest snapshot, or all if there is none, and writes their stored values to w.
+func (s *Store) CheckTail(w io.Writer) error {
+	at := s.store.DB.NewSnapshot()
+	defer func() { _ = at.Close() }() // read only
+	head, _, err := s.headIn(at)
+	if err != nil {
+		return err
+	}
+	return s.explain(s.InGeneration(head.Generation).iterate(at, head.Index+1, ^uint64(0), func(it *pebble.Iterator) error {
+		for ok := it.First(); ok; ok = it.Next() {
+			_, value, err := entryAt(it)
+			if err == nil {
+				_, err = w.Write(value)
+			}
 			if err != nil {
 				return err
 			}
-			s.write(binary.LittleEndian.AppendUint64([]byte{recordEntry}, e.Index))
-			s.lengthAnd(value)
 		}
 		return nil
-	})
-	return errors.Join(s.err, v.entries.explain(err))
+	}))
 }
 
 // sender writes and checksums, until the first error.

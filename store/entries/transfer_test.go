@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/keys"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -195,5 +198,59 @@ func TestWhereAGroupLiesIsFoundWithoutItsSnapshot(t *testing.T) {
 	s.fill(1, 1, 1, 10)
 	if got := s.Current().Generation(); got != 0 {
 		t.Error(got)
+	}
+}
+
+// withDamagedBlock gives a group whose snapshot covers so many entries, with a flipped byte at this percentage of their table.
+func withDamagedBlock(t *testing.T, count uint64, percent int) *Store {
+	t.Helper()
+	dir := t.TempDir()
+	db, err := store.Open(dir, store.Options{})
+	must(t, err)
+	s := New(db, 7)
+	s.fill(1, count, 1, 50)
+	s.write(func(b *pebble.Batch) {
+		must(t, s.WriteSnapshot(b, &Head{Index: count, Term: 1, Segments: []Segment{{First: 1, Last: count}}}, func(io.Writer) error { return nil }))
+	})
+	must(t, errors.Join(db.DB.Flush(), db.Close()))
+	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
+	must(t, err)
+	table, err := os.ReadFile(tables[0])
+	must(t, err)
+	table[len(table)*percent/100]++
+	must(t, os.WriteFile(tables[0], table, 0o600))
+	db, err = store.Open(dir, store.Options{ReadOnly: true})
+	must(t, err)
+	t.Cleanup(func() { must(t, db.Close()) })
+	return New(db, 7)
+}
+
+// TestOnlyWhatSkipAllowsIsLeftOut of a view with a damaged block.
+func TestOnlyWhatSkipAllowsIsLeftOut(t *testing.T) {
+	const count = 4000
+	v, _, err := withDamagedBlock(t, count, 40).View()
+	must(t, err)
+	defer v.Close()
+	var first, end, needed uint64
+	v.Skip = func(from, to uint64, damage error) error {
+		if first, end = from, to; from <= needed && needed < to {
+			return damage
+		}
+		return nil
+	}
+	var sent bytes.Buffer
+	must(t, v.Send(&sent))
+	into, _ := open(t)
+	_, err = into.Take(&sent, goOn)
+	must(t, err)
+	for index := uint64(1); index <= count; index++ {
+		if _, err := into.Get(index); (err != nil) != (first <= index && index < end) {
+			t.Fatalf("skipped from %d to %d; entry %d: %v", first, end, index, err)
+		}
+	}
+	for _, needed = range []uint64{first, end - 1} {
+		if err := v.Send(io.Discard); !errors.Is(err, ErrDamaged) {
+			t.Errorf("entry %d is needed: %v", needed, err)
+		}
 	}
 }
