@@ -94,6 +94,20 @@ func (m *member) watchDamaged() {
 	}
 }
 
+// damagedLeadTicks is how long a damaged member leads while no other is ready to. Then it tries one, which may only be starting.
+const damagedLeadTicks = uint64(time.Minute / tickEvery)
+
+// yieldDamaged makes a damaged leader hand over. A new leader first waits for the heartbeat responses that tell who is ready.
+func (m *member) yieldDamaged() {
+	led := m.worker.ticks - m.since
+	if led > 2*heartbeatTicks {
+		m.handOver(m.serving(m.log.conf.Voters))
+	}
+	if led > damagedLeadTicks {
+		m.handOver(nil)
+	}
+}
+
 // retry tracks how long a member has been without a leader.
 type retry struct {
 	term         uint64

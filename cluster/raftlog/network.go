@@ -115,9 +115,13 @@ func (m *member) tick() {
 		m.watchLeader()
 	}
 	m.abortSlowTransfer()
-	if m.leading && (m.unfit() || !isMember(m.log.conf, m.host.Node)) { // it may have been elected with its own removal in its log
+	switch {
+	case !m.leading:
+	case !isMember(m.log.conf, m.host.Node): // it may have been elected with its own removal in its log
 		m.handOver(nil)
-	} else if m.leading {
+	case m.unfit():
+		m.yieldDamaged()
+	default:
 		m.yieldToQuicker()
 		m.yieldIfStuck()
 	}

@@ -92,6 +92,9 @@ func TestOnlyACurrentLeaderReleases(t *testing.T) {
 			t.Errorf("%d says for term %d: %s%v", leader, term, said, err)
 		}
 	}
+	for _, a := range p.stage.actors {
+		a.member.searchCopy() // so that no answer waits for that
+	}
 	check(1, 2, "true")
 	check(1, 3, "false")
 	must(t, p.transfer(2))

@@ -30,4 +30,5 @@ func TestReadingBesideTheMachine(t *testing.T) {
 	if _, _, err := read(oplog.Span{Index: 1 << 40, Length: 1}); err == nil {
 		t.Error("there is an entry that never was")
 	}
+	must(t, m.log.Damage()) // a reader also misses the entries of a copy that a snapshot has replaced
 }

@@ -13,7 +13,8 @@ import (
 
 // A member with a damaged copy cannot simply drop it and receive another. The leader relies on the entries that the member has
 // acknowledged, and never resends them; and the member may hold the second copy of a confirmed message. So it is first removed, which
-// requires a majority that has everything without it. Then it joins like any new member.
+// requires a majority that has everything without it. Then it joins like any new member. Its copy may also have the last readable bytes of
+// a message, so the leader agrees only once it has read its own.
 
 // Release asks the leader of a group to release a member whose copy is damaged. The worker calls done with the answer. If closed is set,
 // the member is already closed, and true means that the group relies on none of its data, so it may drop the copy. If not, true means that
@@ -27,7 +28,7 @@ func (h *Host) Release(group, node, term uint64, closed bool, done func(free boo
 	}
 	m.worker.call(func() {
 		free := !m.closed && m.leading && m.leadAnnounced && m.raft.BasicStatus().GetTerm() >= term && m.release(node, closed)
-		done(free)
+		done(free && m.mayReplace(node, closed))
 		if !m.closed {
 			m.worker.runRoundFor(m)
 		}
@@ -41,7 +42,9 @@ func (m *member) release(node uint64, closed bool) bool {
 	m.leaves[node], m.changed = m.worker.ticks+leavesTicks, true
 	switch {
 	case node == m.host.Node:
-		m.handOver(nil)
+		if !m.unfit() { // otherwise yieldDamaged chooses the time
+			m.handOver(nil)
+		}
 		return false
 	case !there, closed && pr.IsLearner && pr.Match == 0: // it has acknowledged nothing since it became a learner
 		return true
@@ -67,6 +70,25 @@ func (m *member) release(node uint64, closed bool) bool {
 	m.awaiting = m.worker.ticks + awaitTicks
 	m.logger.Info().Uint64("node", node).Msg("a member whose copy is damaged is to be removed, and to join anew")
 	return false
+}
+
+// searchedTicks is for how long one search serves the release of a member. It is far more than intactTicks: a node that leaves needs a yes
+// from all its groups at once, and they are searched one after another.
+const searchedTicks = uint64(6 * time.Hour / tickEvery)
+
+// mayReplace reports whether the leader has found its copy intact for the release of a member, and has it searched if not. owner: worker
+func (m *member) mayReplace(node uint64, closed bool) bool {
+	now := m.worker.ticks
+	if at, found := m.searchedFor[node]; !found || at < m.since || now >= at+searchedTicks {
+		if m.awaiting > now || !m.mayBeOnlyCopy() {
+			return false
+		}
+		m.searchedFor[node] = now
+	}
+	if closed {
+		delete(m.searchedFor, node)
+	}
+	return !m.unfit()
 }
 
 // goesOnWithout reports whether the other active voters are a majority of all voters, which is needed to remove a closed member. If there

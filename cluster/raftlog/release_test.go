@@ -33,6 +33,10 @@ func TestMembersThatCloseOneAfterAnother(t *testing.T) {
 		t.Error("the leader before may have told another member that it may close")
 	}
 	must(t, p.run(int(excusedTicks)))
+	if free(2) {
+		t.Error("the leader has not read its own copy")
+	}
+	must(t, p.run(1))
 	if !free(2) || free(3) {
 		t.Error("the group would go on without either, and not without both")
 	}

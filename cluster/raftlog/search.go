@@ -67,17 +67,48 @@ func (m *member) searchCopy() {
 			return
 		}
 		m.awaiting = m.worker.ticks + awaitTicks
-		m.logger.Warn().Err(err).Msg("this node's copy of the group cannot be read, so the other one is kept")
+		m.logger.Warn().Err(err).Msg("this node's copy of the group cannot be read, so the others are kept")
 	})
 }
 
-// search reads the newest snapshot and the entries that it covers. Later entries were read when the group was opened.
+// search reads all that the group needs of this copy. The tail comes first, so that a snapshot in between leaves no entry unread.
 func (m *member) search() error {
-	view, ok, err := entries.New(m.host.Store, m.group).View()
+	if err := entries.New(m.host.Store, m.group).CheckTail(untilClosed{m}); err != nil {
+		return err
+	}
+	view, ok, err := m.storedView()
 	if err != nil || !ok {
 		return err
 	}
 	return errors.Join(view.Send(untilClosed{m}), view.Close())
+}
+
+// storedView returns a view of the copy that skips damaged entries without live bytes. A compaction might as well have removed them.
+func (m *member) storedView() (*entries.View, bool, error) {
+	view, ok, err := entries.New(m.host.Store, m.group).View()
+	if !ok {
+		return nil, false, err
+	}
+	view.Skip = func(from, to uint64, damage error) error {
+		said := make(chan error, 1)
+		if err := m.Do(func() { said <- m.applier.skip(&view.Head, from, to, damage) }); err != nil {
+			return err
+		}
+		return m.await(said)
+	}
+	return view, true, nil
+}
+
+// skip returns damage if the entries from <= index < to, which head covers, have live bytes.
+func (a *applier) skip(head *entries.Head, from, to uint64, damage error) (err error) {
+	if head.Generation != a.entries.Generation() { // the machine is that of another copy
+		return errRenewal
+	}
+	a.machine.Live(from, to, func(oplog.Span) { err = damage })
+	if err == nil {
+		a.member.logger.Warn().Err(damage).Uint64("first", from).Uint64("last", to-1).Msg("damaged entries are skipped: no queue needs them")
+	}
+	return err
 }
 
 var errEnded = errors.New("raftlog: the host is closed")

@@ -404,7 +404,7 @@ func (a *actor) tick() error {
 	timers := a.timers
 	a.timers = nil
 	for _, f := range timers {
-		f()
+		a.runTimer(f)
 	}
 	a.host.offerTicks(tickEvery)
 	return a.stage.settle()

@@ -8,8 +8,6 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/warrenmq/warren/store/entries"
 )
 
 // A member that lacks entries that its leader has compacted is sent a snapshot and the live data, as one stream: the address (8 bytes), the
@@ -75,7 +73,7 @@ func (h *Host) stream(to uint64) {
 }
 
 func (h *Host) streamOne(m *member, message *raftpb.Message) error {
-	view, ok, err := entries.New(h.Store, m.group).View()
+	view, ok, err := m.storedView()
 	if err != nil {
 		return err
 	}
