@@ -296,10 +296,12 @@ func TestACopyThatIsMissed(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		n.did("release 1? closed: true", "release 1? closed: true", "release 1? closed: true")
+		n.hidden = map[uint64]error{1: errRotten} // a copy that is opened knows of no damage
 		n.arrange(places)
 		n.did("open 1 [1 2 3]")
+		n.answer()
 
-		n.served[1], n.free[1] = errRotten, true // the third is there again
+		n.free[1] = true // the third is there again
 		for range 4 {
 			n.arrange(places)
 			n.answer()

@@ -20,6 +20,7 @@ type healing struct {
 	given     map[uint64]bool      // the groups it has given up
 	said      bool                 // the obstacle to giving them up was logged
 	round     *round               // the poll on whether it may begin; nil: it does not intend to
+	reopened  bool                 // a damaged copy is used again, and has forgotten its damage
 	left      bool                 // Member.Anew was called
 	eras      map[uint64]uint64    // by group, as the sessions were last notified
 }
@@ -64,6 +65,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 		c.Logger.Warn().Uint64("group", id).Msg("the group cannot do without this node's copy: another one has gone meanwhile. It is used again")
 		delete(c.closed, id)
 		c.note(id, nil) // so that Arrange reopens it
+		c.reopened = true
 		return nil
 	}
 	if c.released(id, !served) != yes {
@@ -174,9 +176,10 @@ func (c *Copies) ask(id uint64, closed bool) {
 	})
 }
 
-// search starts a scan of all copies as soon as new damage is met.
+// search starts a scan of all copies as soon as new damage is met, or a damaged copy was reopened.
 func (c *Copies) search() {
-	found := false
+	found := c.reopened
+	c.reopened = false
 	for id := range c.Damage() {
 		found, c.met[id] = found || !c.met[id], true
 	}
