@@ -71,7 +71,7 @@ type Config struct {
 	MaxAgeMs      int64  // streams; None: no limit
 	SegmentBytes  int64  // streams
 	FilterSize    int64  // streams
-	RelayExchange string // a relay's exchange
+	RelayExchange string // the exchange whose hidden queue this is: a relay, or a history
 }
 
 // DefaultConfig is a classic queue without limits.

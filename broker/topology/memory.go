@@ -31,12 +31,12 @@ func (b *builder) addMemoryQueue(v *VHost, x *Exchange) {
 // memoryConfig returns the configuration of an exchange's hidden queue.
 func (x *Exchange) memoryConfig() queue.Config {
 	c := queue.DefaultConfig()
-	c.Durable = x.stored()
+	c.Durable, c.RelayExchange = x.stored(), x.Name
 	if x.kind.Memory == matching.Remembers {
 		c.MaxLength, _ = matching.HistoryLength(x.Arguments) // checked when it was declared
 		return c
 	}
-	c.Type, c.RelayExchange, c.DeadLetter = queue.Relay, x.Name, true // released messages leave like dead letters
+	c.Type, c.DeadLetter = queue.Relay, true // released messages leave like dead letters
 	if x.kind.Memory == matching.Deduplicates {
 		cache, _ := matching.ReadCache(x.Arguments)
 		c.Dedup, c.DedupSize = true, cache.Size

@@ -151,7 +151,7 @@ func placed(id queue.ID, set *queue.Set, names *topology.Catalog) jsonline.Messa
 	if !ok && known != nil {
 		origin.VHost, origin.Name = known.VHost, known.Name
 	}
-	return jsonline.Message{VHost: origin.VHost, Queue: origin.Name, Held: origin.Config.Type == queue.Relay || known != nil && known.Hidden()}
+	return jsonline.Message{VHost: origin.VHost, Queue: origin.Name, Held: origin.Config.RelayExchange != "" || known != nil && known.Hidden()}
 }
 
 // stored is where a message is in the log, and whether a consumer may have had it.
