@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -22,6 +23,16 @@ var ownName = regexp.MustCompile(`^(\d{6,}\.(sst|blob|log)|(MANIFEST|OPTIONS)-\d
 func Used(dir string) bool {
 	files, _ := os.ReadDir(dir) // Open reports an unreadable directory
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool { return ownName.MatchString(f.Name()) || f.Name() == keys.SyncedFile })
+}
+
+// HasFile reports whether a data directory has a file, or fails if the disk does not tell. A directory that cannot be entered has none:
+// Open reports that.
+func HasFile(dir, name string) (bool, error) {
+	_, err := os.Stat(filepath.Join(dir, name))
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) || errors.Is(err, syscall.ENOTDIR) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // movingFile exists in a data directory while files are being set aside. It holds an asidePlan as JSON.
@@ -70,8 +81,8 @@ func asideName(why string) string {
 // FinishAside completes an interrupted SetAside and returns where the data went; "" if there was none. The directory must not be open.
 func FinishAside(dir string) (to string, err error) {
 	file := filepath.Join(dir, movingFile)
-	if _, err := os.Stat(file); err != nil {
-		return "", nil //nolint:nilerr // Open says why the directory cannot be read
+	if moving, err := HasFile(dir, movingFile); !moving {
+		return "", err
 	}
 	lock, err := lockDir(dir, vfs.Default)
 	if err != nil {

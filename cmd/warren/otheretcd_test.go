@@ -167,7 +167,9 @@ func TestANodeRefusesAnEtcdThatDoesNotKnowIt(t *testing.T) {
 
 // TestQueuesThatARestoredEtcdLacks leave their messages in a copy. All others go on, and new queues can be had.
 func TestQueuesThatARestoredEtcdLacks(t *testing.T) {
-	for name, c := range map[string]struct{ running, bumped bool }{
+	for name, c := range map[string]struct{ running, bumped, garbled bool }{
+		"the noted revision is damaged": {garbled: true},
+
 		"stopped": {}, "stopped, bumped": {bumped: true}, "running": {running: true}, "running, bumped": {running: true, bumped: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -188,6 +190,11 @@ func TestQueuesThatARestoredEtcdLacks(t *testing.T) {
 			if c.running {
 				n.launch()
 				n.ready()
+			}
+			if c.garbled {
+				if err := os.WriteFile(filepath.Join(n.dir, "n1", "etcd-revision"), []byte{0, 0, 0}, 0o600); err != nil {
+					t.Fatal(err)
+				}
 			}
 			if c.bumped {
 				n.bump("old")

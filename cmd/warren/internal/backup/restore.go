@@ -26,10 +26,10 @@ var ErrUnfinished = errors.New("a backup was to be restored here, and that did n
 
 // Check refuses a directory with an incomplete restore.
 func Check(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, unfinished)); err == nil {
-		return fmt.Errorf("%s: %w", dir, ErrUnfinished)
+	if has, err := store.HasFile(dir, unfinished); !has {
+		return err
 	}
-	return nil
+	return fmt.Errorf("%s: %w", dir, ErrUnfinished)
 }
 
 const (

@@ -23,10 +23,10 @@ const IdentityFile = "node-id"
 // OwnFiles returns the files alongside the store that mark it as a cluster's. They are moved and copied with it.
 func OwnFiles() []string { return []string{witnessFile, IdentityFile} }
 
-// Known reports whether the data directory has belonged to a node of a cluster.
+// Known reports whether the data directory has belonged to a node of a cluster. If the disk does not tell, it counts as one.
 func Known(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, IdentityFile))
-	return err == nil
+	has, err := store.HasFile(dir, IdentityFile)
+	return has || err != nil
 }
 
 // ErrAlone is returned by CheckAlone.
@@ -34,8 +34,8 @@ var ErrAlone = errors.New("the data directory is that of a node of a cluster, wh
 
 // CheckAlone refuses a cluster node's directory to a single broker, which would consider all queues deleted.
 func CheckAlone(dir string) error {
-	if !Known(dir) {
-		return checkNeverJoined(dir)
+	if has, err := store.HasFile(dir, IdentityFile); !has {
+		return cmp.Or(err, checkNeverJoined(dir))
 	}
 	return fmt.Errorf("%s: %w: start it with peer discovery, or cluster_listen and etcd, as before, or with another data_dir. "+
 		"If it has joined by join_cluster, put its directory cluster back, with the file by-cookie", dir, ErrAlone)
@@ -44,10 +44,10 @@ func CheckAlone(dir string) error {
 // checkNeverJoined refuses a directory that has been in a cluster but has no identity. The first node's would pass for that of a single
 // broker: it still has the metadata of that time.
 func checkNeverJoined(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, witnessFile)); err == nil {
-		return lostIdentity(dir)
+	if has, err := store.HasFile(dir, witnessFile); !has {
+		return err
 	}
-	return nil
+	return lostIdentity(dir)
 }
 
 // identify returns the node's UUID. A single broker stays one until adopt has found that it can found the cluster.

@@ -1,7 +1,9 @@
 package clustered
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -29,7 +31,7 @@ func (n *Node) clusterGroups(ctx context.Context) ([]uint64, error) {
 	if !Known(n.Dir) {
 		return nil, nil
 	}
-	if _, err := os.Stat(filepath.Join(n.Dir, witnessFile)); err != nil {
+	if _, err := os.Stat(filepath.Join(n.Dir, witnessFile)); errors.Is(err, os.ErrNotExist) {
 		if local, _, err := n.Local.Load(ctx, nil); err != nil || len(local) > 0 {
 			return nil, err
 		}
@@ -52,7 +54,7 @@ func (n *Node) checkMember(ctx context.Context) error {
 // checkEtcd refuses an etcd that does not know this node, if the node holds groups. If etcd was set back, it keeps a copy of them.
 func (n *Node) checkEtcd(ctx context.Context, uuid string) error {
 	key, revision := n.registry.View().Witness(uuid)
-	if key != "" && revision >= notedWitness(n.Dir) { // without reading the groups: a node with a damaged table has to start, to replace it
+	if key != "" && revision >= n.notedWitness() { // without reading the groups: a node with a damaged table has to start, to replace it
 		return nil
 	}
 	stored, err := n.clusterGroups(ctx)
@@ -111,9 +113,16 @@ func noteWitness(dir string, revision int64) error {
 	return authority.WriteFile(filepath.Join(dir, witnessFile), fmt.Appendln(nil, revision))
 }
 
-// notedWitness reads the witness file; 0 if it is missing or damaged.
-func notedWitness(dir string) int64 {
-	text, _ := os.ReadFile(filepath.Join(dir, witnessFile))
-	revision, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+// notedWitness reads the witness file; 0 if it is missing. If it is unreadable, any etcd counts as set back.
+func (n *Node) notedWitness() int64 {
+	text, err := os.ReadFile(filepath.Join(n.Dir, witnessFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return 0
+	}
+	revision, malformed := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	if err = cmp.Or(err, malformed); err != nil {
+		n.Logger.Warn().Err(err).Str("file", witnessFile).Msg("the node cannot tell whether etcd was set back, and acts as if it was")
+		return math.MaxInt64
+	}
 	return revision
 }
