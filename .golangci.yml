@@ -99,6 +99,11 @@ linters:
             - {pkg: crypto/rand, desc: "two members of a group have to compute the same"}
             - {pkg: runtime, desc: "two members of a group have to compute the same"}
             - {pkg: context, desc: "a machine neither waits nor is interrupted"}
+        sessions-go-through-the-door:
+          list-mode: lax
+          files: ["**/broker/session/*.go", "!$test"]
+          deny:
+            - {pkg: github.com/warrenmq/warren/broker/attach, desc: "a session reaches its groups through dispatch"}
         cores-decide-and-never-act:
           list-mode: lax
           files: ["**/broker/attach/*.go", "!$test"]
@@ -401,7 +406,7 @@ linters:
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-session:
           {list-mode: lax, files: ["**/broker/session/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/attach$, # for tests
+           allow: [github.com/warrenmq/warren/broker/attach$, # for tests: see sessions-go-through-the-door
              github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/dispatch$,
              github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/events$, github.com/warrenmq/warren/broker/group$,
              github.com/warrenmq/warren/broker/ledger$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/matching$,
