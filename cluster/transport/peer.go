@@ -130,6 +130,7 @@ const (
 
 // run keeps a lane open until the peer is closed.
 func (p *peer) run(lane Lane) {
+	defer p.awaitTurn(lane)()
 	var said lastFailure
 	for p.ctx.Err() == nil {
 		if err := p.send(lane); err != nil && p.ctx.Err() == nil {
@@ -141,6 +142,14 @@ func (p *peer) run(lane Lane) {
 			p.backOff(err)
 		}
 	}
+}
+
+// awaitTurn waits until the peer that p replaces has reported its lane as lost.
+func (p *peer) awaitTurn(lane Lane) (end func()) {
+	known, _ := p.transport.outgoing.LoadOrStore(origin{p.node, lane}, make(chan struct{}, 1))
+	turn := known.(chan struct{})
+	turn <- struct{}{}
+	return func() { <-turn }
 }
 
 // lastFailure is the last logged reason for which there is no connection.

@@ -47,7 +47,7 @@ type Handler interface {
 	Receive(from uint64, lane Lane, data []byte)
 	// Found reports that a lane to a peer is open: what is sent from now on may arrive.
 	Found(peer uint64, lane Lane)
-	// Lost reports that a lane to a peer is closed: the last messages sent may not have arrived.
+	// Lost reports that a lane to a peer is closed: the last messages sent may not have arrived. The lane stays closed until it returns.
 	Lost(peer uint64, lane Lane)
 	// Stream receives what a peer sends with Stream. Its error is returned to the sender.
 	Stream(from uint64, r io.Reader) error
@@ -89,6 +89,7 @@ type Transport struct {
 	runs  sync.WaitGroup
 
 	incoming sync.Map // of *laneIn, by origin
+	outgoing sync.Map // of chan struct{}, by origin: see awaitTurn
 
 	refusing sync.Mutex             // guards what follows
 	refused  map[uint64]lastFailure // nodes that speak another protocol

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -354,5 +355,47 @@ func TestAnOldConnectionDoesNotOvertake(t *testing.T) {
 	old.wait("lost", Calls)
 	if len(b.heard) > 0 {
 		t.Errorf("%q has arrived", (<-b.heard).data)
+	}
+}
+
+// late is a handler whose Lost of the lane Calls is delayed, as if its goroutine were not scheduled.
+type late struct {
+	*handler
+	until <-chan struct{}
+}
+
+func (h late) Lost(peer uint64, lane Lane) {
+	if lane == Calls {
+		<-h.until
+	}
+	h.handler.Lost(peer, lane)
+}
+
+// TestAReplacedConnectionIsLostBeforeTheNextIsFound: otherwise messages would follow a gap that their sender does not know of.
+func TestAReplacedConnectionIsLostBeforeTheNextIsFound(t *testing.T) {
+	for name, between := range map[string]func(*node){
+		"moved":   func(*node) {},
+		"removed": func(a *node) { a.Keep(func(uint64) bool { return false }) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b, moved := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
+			delay, end := context.WithCancel(t.Context())
+			defer end()
+			a.Handler = late{a.handler, delay.Done()}
+			a.Peer(2, "", b.address)
+			a.wait("found", Calls)
+			a.wait("found", Raft)
+			between(a)
+			a.Peer(2, "", moved.address)
+			a.wait("found", Raft)
+			for range 100 {
+				if other, calls := a.Send(2, Raft, nil), a.Send(2, Calls, nil); other != nil || !errors.Is(calls, ErrDropped) {
+					t.Fatalf("on the lane that is not reported as lost: %v; on another: %v", calls, other)
+				}
+				moved.wait("received", Raft)
+			}
+			end()
+			a.wait("found", Calls)
+		})
 	}
 }
