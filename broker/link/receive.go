@@ -95,7 +95,8 @@ func (l *Links) refuse(id, node, epoch uint64) {
 func (l *Links) events(from uint64, data []byte) error {
 	r := reader{&peers.Reader{Data: data}}
 	m := r.events()
-	if r.Bad {
+	if r.Bad { // no later event may follow the gap, in whichever group it is
+		l.routes(func(c *attach.Client) { c.Lost(from) })
 		return peers.ErrMessage
 	}
 	w := l.known(m.group)

@@ -76,3 +76,25 @@ func TestNothingOvertakesADeliveryOfTheLastLeader(t *testing.T) {
 		})
 	}
 }
+
+// TestNothingOvertakesADeliveryThatCannotBeDecoded: the node attaches anew, and gets it again.
+func TestNothingOvertakesADeliveryThatCannotBeDecoded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		id := w.declare("q")
+		producer, consumer := w.session(1, 100), w.session(4, 200)
+		consumer.do(&queue.Attach{Queue: id, Consumer: 1, Request: 1, Channel: 1, Window: window})
+		consumer.answer(1)
+		synctest.Wait()
+		w.network.silence(1, 4, true)
+		producer.publish(id, 1, 1)
+		synctest.Wait()
+		w.network.silence(1, 4, false)
+		w.must(port{w.network, 1}.Send(4, []byte{kindEvents}))
+		producer.publish(id, 2, 2)
+		consumer.until("the second message", func() bool { return slices.Contains(consumer.got, "2") })
+		if !slices.Equal(consumer.got, []string{"1", "2"}) {
+			t.Errorf("delivered: %v", consumer.got)
+		}
+	})
+}
