@@ -92,6 +92,7 @@ func (c *Client) Propose(b oplog.Batch, remembers bool) (said []group.Event, err
 		s.last = max(s.last, b.From.Seq-1) // earlier batches are answered
 	}
 	if remembers {
+		s.tellUnsent(&b)
 		s.tellHeard(&b)
 	}
 	c.proposed++

@@ -17,6 +17,8 @@ type session struct {
 	appliedAtAttach uint64 // the last that the leader had applied at the time of attaching, see unheard.go
 	base            uint64 // number of the session's last batch before its numbering restarted, see transient.go
 	newest          uint64 // number of its newest batch
+	unsent          uint64 // the highest producer sequence number that may not have reached the group
+	lostUnsent      uint64 // the same, when the group last forgot the session: see tellUnsent
 	stale           bool   // the group may know the session under its old numbers
 	outdated        bool   // it had deliveries in an earlier era, whose numbers may now mean other messages
 	consumers       map[uint32]*consumer
@@ -82,6 +84,8 @@ func (s *session) addPending(b oplog.Batch, place uint64) error {
 			}
 		case *queue.Down:
 			p.down = command
+		case *queue.Unsent:
+			s.unsent = max(s.unsent, command.Numbers.Highest())
 		}
 	})
 	s.pending = append(s.pending, p)

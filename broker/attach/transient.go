@@ -53,6 +53,7 @@ func (s *session) groupLost(id uint64) (events []group.Event) {
 			}
 		})
 		if !p.applied {
+			_ = queue.Sequences(p.batch.Data, func(n uint64) { s.unsent = max(s.unsent, n) })
 			_ = queue.Publishes(p.batch.Data, func(channel uint16, number uint64, count uint32) {
 				add(queue.Effect{Kind: queue.Refuse, Channel: channel, Number: number, Count: count})
 			})
@@ -69,6 +70,7 @@ func (s *session) groupLost(id uint64) (events []group.Event) {
 	s.drop()
 	s.consumers, s.resume, s.unreportedBytes, s.last = nil, nil, 0, 0
 	s.base, s.stale, s.toldHeard = s.newest, s.newest > 0, false
+	s.lostUnsent = s.unsent
 	return events
 }
 
@@ -86,6 +88,18 @@ func (s *session) renumber(b *oplog.Batch) {
 		s.newest = b.From.Seq
 		b.From.Seq -= s.base
 	}
+}
+
+// tellUnsent keeps a group informed of the producer's missing numbers, once it has forgotten the session. Its queues may live on, and the
+// batch may have been built before the session heard of the loss.
+func (s *session) tellUnsent(b *oplog.Batch) {
+	if s.lostUnsent == 0 {
+		return
+	}
+	if b.From.Seq == 1 {
+		b.Data = append(queue.Encode(&queue.Unsent{}), b.Data...)
+	}
+	b.Data, _ = queue.WidenUnsent(b.Data, s.lostUnsent) // addPending reports a malformed batch
 }
 
 // clearStale reports whether the group has forgotten the session's state under its old numbers. If not, it submits a Down.

@@ -1,9 +1,11 @@
 package link
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 )
 
@@ -102,5 +104,41 @@ func TestANodeIsBackAfterAnotherHasJoined(t *testing.T) {
 				t.Errorf("%d refused, epoch %d after %d", s.refused, now, epoch)
 			}
 		})
+	}
+}
+
+// TestRefusedNumbersOutliveAForgottenSession: the queue lives on, and the session builds its next batch before it hears of anything.
+func TestRefusedNumbersOutliveAForgottenSession(t *testing.T) {
+	w := newWorld(t, func(env *Env) { env.Owner = func(uint64) uint64 { return 1 } })
+	id, l, s := w.declare("q"), w.links[4], w.session(4, 100)
+	send := func(sequence uint64, unsent ...uint64) {
+		var b queue.Batch
+		for _, n := range unsent {
+			var u queue.Unsent
+			u.Numbers.Add(n)
+			b.Add(&u)
+		}
+		head := message.Head{Flags: message.FlagProducer, Producer: 7, Sequence: sequence}
+		b.Publish(1, s.seq+1, []queue.ID{id}, &message.Message{Head: head, Props: []byte{0, 0}, Body: fmt.Append(nil, sequence)})
+		s.propose(&b)
+		s.until("an answer", func() bool { return s.applied == s.seq })
+	}
+	here, gone := map[uint64]uint64{1: 1, 4: 1}, map[uint64]uint64{4: 1}
+	l.Lives(here)
+	send(1, 2)
+	l.Lives(gone)
+	l.Lives(here)
+	send(3)
+	l.Lives(gone)
+	send(4)
+	l.Lives(here)
+	send(6, 5)
+	for n := range uint64(7) {
+		send(n + 1)
+	}
+	s.do(&queue.Attach{Queue: id, Consumer: 1, Request: 1, Channel: 1, Window: window})
+	s.until("the last message", func() bool { return slices.Contains(s.got, "7") })
+	if got := fmt.Sprint(s.got); got != "[1 3 6 2 4 5 7]" {
+		t.Errorf("delivered: %s", got)
 	}
 }

@@ -22,6 +22,14 @@ func (s *Numbers) Has(n uint64) bool {
 	return i < len(s.spans) && s.spans[i].first <= n
 }
 
+// Highest returns the highest number, 0 if there is none.
+func (s *Numbers) Highest() uint64 {
+	if len(s.spans) == 0 {
+		return 0
+	}
+	return s.spans[len(s.spans)-1].last
+}
+
 // Add adds a number, and reports whether it was new.
 func (s *Numbers) Add(n uint64) bool {
 	if s.Has(n) {

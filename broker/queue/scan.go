@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"slices"
+
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue/codec"
 )
@@ -221,6 +223,22 @@ func WithoutDeletion(data []byte, request uint32) (rest []byte, err error) {
 		return nil
 	})
 	return rest, err
+}
+
+// WidenUnsent returns a batch in which every Unsent also has the numbers up to last. data is not modified.
+func WidenUnsent(data []byte, last uint64) (wider []byte, err error) {
+	wider, behind := data, len(data)
+	err = each(data, func(op Op, command []byte) error {
+		if behind -= len(command); op != OpUnsent {
+			return nil
+		}
+		return Commands(command, func(c Command) {
+			c.(*Unsent).Numbers.AddSpan(1, last)
+			end := len(wider) - behind
+			wider = slices.Concat(wider[:end-len(command)], Encode(c), wider[end:])
+		})
+	})
+	return wider, err
 }
 
 // RequestOf returns a command's request number, 0 if it expects no answer.
