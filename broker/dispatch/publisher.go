@@ -35,6 +35,9 @@ type Publisher struct {
 	routes int
 
 	counted []*cachedExchange // exchanges with unflushed counts
+
+	met      map[queue.ID]bool // the queues that were sent numbered messages
+	metAlive int               // how many were left when the deleted ones were last removed
 }
 
 // cachedExchange is an exchange that may be published to, with its cached routes.
@@ -166,6 +169,7 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 			return err
 		}
 		if m.Flags&message.FlagProducer != 0 && (p.Old == nil || !p.Old()) {
+			p.meet(g.Queues)
 			p.tellUnsent(backend, m.Sequence)
 		}
 		backend.batch.CountElsewhere(i > 0 && p.Counting()) // the first group counts it

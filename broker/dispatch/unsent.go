@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"maps"
 	"sync/atomic"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -15,6 +16,7 @@ type unsent struct {
 	queue.Numbers
 	version int         // how often they changed
 	highest uint64      // of the numbers that were published
+	doubted uint64      // highest, at the last doubtPublished
 	lost    atomic.Bool // see Lost
 }
 
@@ -39,15 +41,17 @@ func (d *Door) UnsentSpan(first, last uint64) {
 // Lost records that a submitted batch was lost with its group. It may have had any number so far. It may be called from any goroutine.
 func (d *Door) Lost() { d.unsent.lost.Store(true) }
 
-func (d *Door) noteLost() {
-	if u := &d.unsent; u.lost.Swap(false) && u.highest > 0 {
+// doubtPublished records that any message so far may be missing from its queues.
+func (d *Door) doubtPublished() {
+	if u := &d.unsent; u.highest > u.doubted {
+		u.doubted = u.highest
 		d.UnsentSpan(1, u.highest)
 	}
 }
 
 // UnsentCommand returns the command that must precede numbered messages which bypass Publish; nil if there is none.
 func (p *Publisher) UnsentCommand() *queue.Unsent {
-	p.noteLost()
+	p.doubtPublished() // they may yet be refused, or be overtaken on their way
 	if p.unsent.version == 0 || p.Old != nil && p.Old() {
 		return nil
 	}
@@ -60,9 +64,33 @@ func (d *Door) unpublished(l *Backend, data []byte) error {
 	return queue.Sequences(data, d.Unsent)
 }
 
+// metSpare is how many deleted queues a Publisher remembers, in addition to as many as existed.
+const metSpare = 64
+
+// meet notes the queues of a numbered message. A new one may replace a queue that has refused earlier numbers, which only that one knew.
+func (p *Publisher) meet(queues []queue.ID) {
+	for _, id := range queues {
+		if p.met[id] {
+			continue
+		}
+		if p.met == nil {
+			p.met = map[queue.ID]bool{}
+		}
+		if len(p.met) >= 2*p.metAlive+metSpare {
+			c := p.catalog()
+			maps.DeleteFunc(p.met, func(id queue.ID, _ bool) bool { return c.QueueByID(uint64(id)) == nil })
+			p.metAlive = len(p.met)
+		}
+		p.met[id] = true
+		p.doubtPublished()
+	}
+}
+
 // tellUnsent sends the rejected numbers to a group before a numbered message, if they have changed.
 func (d *Door) tellUnsent(l *Backend, sequence uint64) {
-	d.noteLost()
+	if d.unsent.lost.Swap(false) {
+		d.doubtPublished()
+	}
 	d.unsent.highest = max(d.unsent.highest, sequence)
 	if l.told != d.unsent.version {
 		l.told = d.unsent.version
