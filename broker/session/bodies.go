@@ -65,6 +65,7 @@ func (r *reader) waitForMemory(c *channel, size int64) bool {
 		if budget.Overdraw(size) {
 			return true
 		}
+		r.unsent(c.content.properties)
 		r.fail(c, &protocol.Error{Code: protocol.CodeContentTooLarge, Text: "there is no memory for this message at the moment"}, protocol.BasicPublishID)
 		return false
 	}

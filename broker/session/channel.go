@@ -85,6 +85,7 @@ func (r *reader) expectStrays(c *channel) {
 // newChannel handles a frame for a channel that is not open.
 func (r *reader) newChannel(f protocol.Frame) {
 	if r.isStray(f) {
+		r.noteIgnored(f)
 		return
 	}
 	if f.Type != protocol.FrameMethod {
@@ -152,8 +153,8 @@ func (r *reader) parkUndone(c *channel, bytes int) {
 
 // bufferFrame copies a frame of a parked channel.
 func (r *reader) bufferFrame(c *channel, f protocol.Frame) {
-	if r.producer != 0 && f.Type == protocol.FrameHeader {
-		r.noteBuffered(f)
+	if n, ok := r.sequenceIn(f); ok {
+		r.noteDelayed(f.Channel, n)
 	}
 	before := len(c.frames)
 	c.frames = protocol.AppendFrame(c.frames, f)

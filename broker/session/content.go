@@ -83,6 +83,7 @@ func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 		return
 	}
 	if ct.skips = h.BodySize > r.env.MaxMessageSize; ct.skips && !ct.Immediate { // immediate is rejected first
+		r.noteIgnored(f)
 		r.fail(c, tooLarge(h.BodySize, r.env.MaxMessageSize), protocol.BasicPublishID)
 		return
 	}
@@ -92,6 +93,7 @@ func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 	}
 	if len(r.rates.sizes) > 0 {
 		if refusal := r.rates.sizes.Refuse(h.BodySize, ct.properties); refusal != nil {
+			r.noteIgnored(f)
 			r.fail(c, refusal, protocol.BasicPublishID)
 			return
 		}
@@ -239,6 +241,7 @@ func (r *reader) publish(c *channel) {
 		refusal = c.tx.claim(&r.env.Budgets.Transactions, route, m)
 	}
 	if refusal != nil {
+		r.unsent(ct.properties)
 		r.fail(c, refusal, protocol.BasicPublishID)
 		return
 	}

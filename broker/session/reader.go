@@ -349,6 +349,10 @@ func (r *reader) channelFrame(c *channel, f protocol.Frame) {
 
 // afterFailure handles a frame on a channel that was closed for an error. It ignores everything except close and close-ok.
 func (r *reader) afterFailure(c *channel, f protocol.Frame) {
+	if c.content.stage == wantsBody {
+		r.unsent(c.content.properties)
+	}
+	r.noteIgnored(f)
 	c.content = content{}
 	if f.Type != protocol.FrameMethod {
 		return

@@ -48,18 +48,27 @@ func (r *reader) unsentAll(s sequences) {
 	}
 }
 
-// noteBuffered records the number in a content header that waits on a parked channel. An invalid header is refused when its turn comes.
-func (r *reader) noteBuffered(f protocol.Frame) {
+// sequenceIn is sequenceOf for a frame, if that is a valid content header.
+func (r *reader) sequenceIn(f protocol.Frame) (n uint64, ok bool) {
+	if r.producer == 0 || f.Type != protocol.FrameHeader {
+		return 0, false
+	}
 	h, _ := protocol.ParseContentHeader(f.Payload)
 	properties, err := protocol.ParseProperties(h.Properties)
 	if err != nil {
-		return
+		return 0, false
 	}
-	if n, ok := r.sequenceOf(properties); ok {
-		r.noteDelayed(f.Channel, n)
+	return r.sequenceOf(properties)
+}
+
+// noteIgnored records the number in a frame that is dropped for a channel error. Other channels go on before the client hears of it.
+func (r *reader) noteIgnored(f protocol.Frame) {
+	if n, ok := r.sequenceIn(f); ok {
+		r.door.Unsent(n)
 	}
 }
 
+// noteDelayed records a number that waits on its channel.
 func (r *reader) noteDelayed(channel uint16, n uint64) {
 	if r.delayed == nil {
 		r.delayed = map[uint16]uint64{}

@@ -275,7 +275,107 @@ func TestOvertakingCostsLittleLog(t *testing.T) {
 
 // appendNumbered appends the frames of a numbered message for the queue q.
 func appendNumbered(out []byte, channel uint16, n int64) []byte {
-	props := protocol.AppendWithHeaders(nil, (&protocol.PropertyList{}).Append(nil), protocol.AppendField(nil, "x-producer-seq", n))
 	out = protocol.AppendMethodFrame(out, channel, &protocol.BasicPublish{RoutingKey: []byte("q")})
-	return protocol.AppendContent(out, channel, props, nil, 4096)
+	return protocol.AppendContent(out, channel, numberedProperties(n), nil, 4096)
+}
+
+func numberedProperties(n int64) []byte {
+	return protocol.AppendWithHeaders(nil, (&protocol.PropertyList{}).Append(nil), protocol.AppendField(nil, "x-producer-seq", n))
+}
+
+// TestRefusedNumbersComeToAQueueThatIsDeclaredAnew, though only the old one knew that they were refused.
+func TestRefusedNumbersComeToAQueueThatIsDeclaredAnew(t *testing.T) {
+	for want, numbers := range map[string][]int64{"4 1 2 3": {4, 1, 2, 3}, "1 4 2 3": {1, 4, 2, 3}} {
+		for _, confirms := range []bool{false, true} {
+			t.Run(fmt.Sprint(want, ", confirms ", confirms), func(t *testing.T) {
+				p := newNumbered(t, newNode(t))
+				p.declareAnew(amqp.Table{"x-max-length": int32(0), "x-overflow": "reject-publish"})
+				p.send(false, 1, 2, 3)
+				p.declareAnew(nil)
+				if confirms {
+					p.send(true, numbers...)
+				} else if err := p.stage(p.transactional(), "", numbers...).TxCommit(); err != nil {
+					t.Fatal(err)
+				}
+				p.send(true, 1, 2, 3, 4)
+				p.holds(want)
+			})
+		}
+	}
+}
+
+// declareAnew replaces the queue q, and makes it the producer's.
+func (p *numbered) declareAnew(arguments amqp.Table) {
+	p.t.Helper()
+	p.name = "q"
+	_, err := p.ch.QueueDelete(p.name, false, false, false)
+	if err == nil {
+		_, err = p.ch.QueueDeclare(p.name, true, false, false, false, arguments)
+	}
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// TestANumberThatIsRefusedJustBeforeACommitComesAgain: the group is back in time for the transaction of another channel.
+func TestANumberThatIsRefusedJustBeforeACommitComesAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		n.pipe(0).fill("q", 0)
+		p := n.pipe(0, field("x-producer-id", "p"))
+		go p.deliveries(new(atomic.Int64))
+		p.send(2, &protocol.ChannelOpen{}, &protocol.TxSelect{})
+		p.send(3, &protocol.ChannelOpen{}, &protocol.ConfirmSelect{})
+		p.write(appendNumbered(nil, 3, 1))
+		synctest.Wait()
+		n.refuses.Store(true)
+		n.onHandle.Store(new(func() { n.refuses.Store(false) }))
+		p.write(protocol.AppendMethodFrame(appendNumbered(appendNumbered(nil, 3, 2), 2, 3), 2, &protocol.TxCommit{}))
+		synctest.Wait()
+		before := n.ready("q")
+		p.write(appendNumbered(nil, 3, 2))
+		synctest.Wait()
+		if after := n.ready("q"); before != 2 || after != 3 {
+			t.Errorf("the queue has %d messages, and %d when the refused one was sent again", before, after)
+		}
+	})
+}
+
+// TestNumbersOfABrokenChannelComeAgain: the producer's other channels go on before it hears of the error.
+func TestNumbersOfABrokenChannelComeAgain(t *testing.T) {
+	start := func(exchange string, size int) []byte {
+		out := protocol.AppendMethodFrame(nil, 2, &protocol.BasicPublish{Exchange: []byte(exchange), RoutingKey: []byte("q")})
+		return protocol.AppendContent(out, 2, numberedProperties(2), make([]byte, size), 4096)
+	}
+	short, ack := start("", 1), protocol.AppendMethodFrame(nil, 2, &protocol.BasicAck{DeliveryTag: 9})
+	body := len(short) - 1 - protocol.FrameOverhead
+	for name, writes := range map[string][][]byte{
+		"no such exchange": {start("nowhere", 1)},
+		"too large":        {start("", 101)},
+		"before its body":  {append(ack, short[:body]...), short[body:]},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				n.env.MaxMessageSize = 100
+				p := n.pipe(0, field("x-producer-id", "p"))
+				p.fill("q", 0)
+				p.send(2, &protocol.ChannelOpen{})
+				go p.deliveries(new(atomic.Int64))
+				p.write(appendNumbered(nil, 1, 1))
+				for _, frames := range append(writes, appendNumbered(nil, 2, 3), appendNumbered(nil, 1, 4)) {
+					p.write(frames)
+					synctest.Wait()
+				}
+				before := n.ready("q")
+				for i := range int64(4) {
+					p.write(appendNumbered(nil, 1, i+1))
+				}
+				synctest.Wait()
+				if after := n.ready("q"); before != 2 || after != 4 {
+					t.Errorf("the queue has %d messages, and %d when all 4 were sent again", before, after)
+				}
+			})
+		})
+	}
 }
