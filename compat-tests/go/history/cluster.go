@@ -175,6 +175,7 @@ func (n *node) start(binary string) error {
 	n.cmd, n.end = exec.Command(binary, args...), make(chan struct{}) //nolint:gosec // that is what the program is for
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	if err := n.cmd.Start(); err != nil {
+		close(n.end)
 		return errors.Join(err, log.Close())
 	}
 	go func(cmd *exec.Cmd, end chan struct{}) {
