@@ -135,6 +135,9 @@ func (c *loadRun) produce(conn *amqp.Connection, over <-chan struct{}) error {
 		return err
 	}
 	c.noteConnection(conn.RemoteAddr().String())
+	if c.resends {
+		return c.resendAll(conn, over)
+	}
 	if c.publish == inTransactions {
 		return c.commit(ch, over)
 	}

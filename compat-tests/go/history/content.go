@@ -50,6 +50,9 @@ func (c *loadRun) message(n uint64) amqp.Publishing {
 	if c.publish == numbered {
 		m.Headers["x-producer-seq"] = int64(n)
 	}
+	if c.publish == keyed {
+		m.Headers["x-deduplication-header"] = int64(n)
+	}
 	return m
 }
 

@@ -29,7 +29,7 @@ type loadRun struct {
 	where   func() string // an address to connect to
 	ending  atomic.Bool   // nothing more is published
 	offset  int64         // of a stream, to resume from; owner: its reader
-	choices *rand.Rand    // owner: the workers
+	choices *rand.Rand    // owner: the workers, or the resender
 	cluster *cluster
 
 	mu      sync.Mutex  // guards what follows

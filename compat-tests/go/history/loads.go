@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -27,6 +28,7 @@ type load struct {
 	delay     int32
 	unordered bool
 	small     bool
+	resends   bool                            // its producer is a resender
 	buries    bool                            // workers reject some messages without requeue
 	copies    bool                            // a worker may duplicate a message
 	beside    func(*loadRun, <-chan struct{}) // runs concurrently
@@ -52,6 +54,7 @@ const (
 	withConfirms publishing = iota
 	inTransactions
 	numbered // as in docs/idempotent-publishing.md: unconfirmed messages are sent again
+	keyed    // with a deduplication key
 )
 
 type consuming uint8
@@ -70,7 +73,7 @@ const usual = 5 * time.Millisecond
 // replicatedQueue is the queue whose replicas an operator changes.
 const replicatedQueue = "h.quorum"
 
-func allLoads() []load { return append(plainLoads(), troubledLoads()...) }
+func allLoads() []load { return slices.Concat(plainLoads(), troubledLoads(), resendingLoads()) }
 
 // troubledLoads have consumers that do more than acknowledge, or concurrent operator actions.
 func troubledLoads() []load {
