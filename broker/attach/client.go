@@ -93,6 +93,7 @@ func (c *Client) Propose(b oplog.Batch, remembers bool) (said []group.Event, err
 	}
 	if remembers {
 		s.tellUnsent(&b)
+		s.tellAccount(&b)
 		s.tellHeard(&b)
 	}
 	c.proposed++

@@ -19,6 +19,7 @@ type session struct {
 	newest          uint64 // number of its newest batch
 	unsent          uint64 // the highest producer sequence number that may not have reached the group
 	lostUnsent      uint64 // the same, when the group last forgot the session: see tellUnsent
+	identify        []byte // its queue.Identify, see tellAccount
 	stale           bool   // the group may know the session under its old numbers
 	outdated        bool   // it had deliveries in an earlier era, whose numbers may now mean other messages
 	consumers       map[uint32]*consumer
@@ -84,6 +85,8 @@ func (s *session) addPending(b oplog.Batch, place uint64) error {
 			}
 		case *queue.Down:
 			p.down = command
+		case *queue.Identify:
+			s.identify = queue.Encode(command)
 		case *queue.Unsent:
 			s.unsent = max(s.unsent, command.Numbers.Highest())
 		}

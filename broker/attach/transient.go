@@ -102,6 +102,13 @@ func (s *session) tellUnsent(b *oplog.Batch) {
 	b.Data, _ = queue.WidenUnsent(b.Data, s.lostUnsent) // addPending reports a malformed batch
 }
 
+// tellAccount names the session's account again when its batch numbers restart.
+func (s *session) tellAccount(b *oplog.Batch) {
+	if b.From.Seq == 1 && s.identify != nil {
+		b.Data = slices.Concat(s.identify, b.Data)
+	}
+}
+
 // clearStale reports whether the group has forgotten the session's state under its old numbers. If not, it submits a Down.
 func (c *Client) clearStale(s *session, last uint64, asked bool) bool {
 	if s.stale = s.stale && (last > 0 || !asked); !s.stale {

@@ -142,3 +142,38 @@ func TestRefusedNumbersOutliveAForgottenSession(t *testing.T) {
 		t.Errorf("delivered: %s", got)
 	}
 }
+
+// TestTheAccountOutlivesAForgottenSession: a session names it only once.
+func TestTheAccountOutlivesAForgottenSession(t *testing.T) {
+	w := newWorld(t, func(env *Env) { env.Owner = func(uint64) uint64 { return 1 } })
+	id, l, s := w.declare("q"), w.links[4], w.session(4, 100)
+	account := queue.Account{VHost: "/", User: "ann"}
+	publish := func(before ...queue.Command) {
+		var b queue.Batch
+		for _, c := range before {
+			b.Add(c)
+		}
+		b.Publish(1, s.seq+1, []queue.ID{id}, &message.Message{Props: []byte{0, 0}})
+		s.propose(&b)
+		s.until("an answer", func() bool { return s.applied == s.seq })
+	}
+	here, gone := map[uint64]uint64{1: 1, 4: 1}, map[uint64]uint64{4: 1}
+	l.Lives(here)
+	publish(&queue.Meter{On: true}, &queue.Identify{Account: account})
+	l.Lives(gone)
+	publish() // refused
+	l.Lives(here)
+	publish()
+	publish()
+	said := make(chan []queue.HourUsage, 1)
+	w.must(w.groups[1].Ask(func(set *queue.Set) { hours, _ := set.Usage(); said <- hours }))
+	published := map[queue.Account]int64{}
+	for _, hour := range <-said {
+		for _, used := range hour.Accounts {
+			published[used.Account] += used.Published
+		}
+	}
+	if published[account] != 3 {
+		t.Errorf("of 3 messages, these are counted: %v", published)
+	}
+}
