@@ -99,12 +99,11 @@ const damagedLeadTicks = uint64(time.Minute / tickEvery)
 
 // yieldDamaged makes a damaged leader hand over. A new leader first waits for the heartbeat responses that tell who is ready.
 func (m *member) yieldDamaged() {
-	led := m.worker.ticks - m.since
-	if led > 2*heartbeatTicks {
-		m.handOver(m.serving(m.log.conf.Voters))
-	}
-	if led > damagedLeadTicks {
+	switch led := m.worker.ticks - m.since; {
+	case led > damagedLeadTicks: // one that is ready may lack entries that cannot be read here
 		m.handOver(nil)
+	case led > 2*heartbeatTicks:
+		m.handOver(m.serving(m.log.conf.Voters))
 	}
 }
 

@@ -157,3 +157,22 @@ func TestDamageInAMessageThatIsGoneStopsNoSnapshot(t *testing.T) {
 	s.reach(1, 2, 3)
 	s.wantLed(s.second, 1, 2, 3)
 }
+
+// TestADamagedLeaderGivesUpOnAMemberThatCannotCatchUp: the one that has everything may only be starting.
+func TestADamagedLeaderGivesUpOnAMemberThatCannotCatchUp(t *testing.T) {
+	seeded(t, 1)
+	p := ledByTheFirst(t)
+	first, starting := p.stage.actors[1], p.stage.actors[2]
+	starting.member.worker.started, starting.host.Serving = false, func() bool { return false }
+	must(t, p.run(int(damagedLeadTicks)))
+	p.cut([]uint64{3}, true)
+	index := p.writeMany(2)
+	p.snapshotAll()
+	must(t, first.member.log.compact(index+1))
+	p.spoil(first, index)
+	p.cut([]uint64{3}, false)
+	if must(t, p.run(4*electionTicks)); !starting.member.leading {
+		t.Error(p.status())
+	}
+	must(t, p.stage.end())
+}
