@@ -36,6 +36,9 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 	case msgNoMember:
 		m.dismiss(message.GetTerm())
 		return false
+	case msgNotNeeded:
+		m.hearNotNeeded(message.GetTerm())
+		return false
 	case msgStillMember:
 		if m.leadAnnounced {
 			m.notifyNonMember(r, from)

@@ -62,3 +62,49 @@ func TestAFullDiskTakesWhatTheGroupNeeds(t *testing.T) {
 	}
 	must(t, p.stage.end())
 }
+
+// askWhileSearching has node 3 ask for its release every second, for so many ticks, while no search of the others ends.
+func (p *play) askWhileSearching(ticks uint64) {
+	for range ticks / viewTicks {
+		for id := uint64(1); id <= 2; id++ {
+			p.stage.actors[id].member.searching = true
+		}
+		if p.releases(false, 1) {
+			p.t.Fatal("the copy is released")
+		}
+		must(p.t, p.run(viewTicks-1))
+	}
+}
+
+// TestAFullDiskWaitsWhileTheLeaderReadsItsCopy, however long that takes, unless the group needs it meanwhile.
+func TestAFullDiskWaitsWhileTheLeaderReadsItsCopy(t *testing.T) {
+	for name, c := range map[string]struct {
+		then   func(*play)
+		needed bool
+	}{
+		"the group commits":       {func(p *play) { p.write(1, roomLeast) }, false},
+		"the leader changes":      {func(p *play) { must(p.t, p.transfer(2)) }, false},
+		"the third is lost":       {func(p *play) { p.cut([]uint64{2}, true) }, true},
+		"the third's disk stalls": {func(p *play) { p.stage.actors[2].hang.set(true); p.write(1, 1<<20) }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			seeded(t, 1)
+			p := ledByTheFirst(t)
+			full := p.stage.actors[3]
+			full.space.free.Store(0)
+			p.cut([]uint64{3}, true)
+			p.write(1, 1<<20) // a message of its own
+			must(t, p.run(1))
+			p.cut([]uint64{3}, false)
+			if p.askWhileSearching(2 * roomTicks); full.machine.state.Count > 0 {
+				t.Error("the full disk has taken the entry")
+			}
+			c.then(p)
+			if p.askWhileSearching(roomTicks + 2*viewTicks); full.machine.state.Count > 0 != c.needed {
+				t.Errorf("needed: %v\n%s", c.needed, p.status())
+			}
+			must(t, p.stage.actors[2].unhang())
+			must(t, p.stage.end())
+		})
+	}
+}

@@ -29,6 +29,9 @@ func (h *Host) Release(group, node, term uint64, closed bool, done func(free boo
 	m.worker.call(func() {
 		free := !m.closed && m.leading && m.leadAnnounced && m.raft.BasicStatus().GetTerm() >= term && m.release(node, closed)
 		done(free && m.mayReplace(node, closed))
+		if free && m.searching {
+			m.tellNotNeeded(node)
+		}
 		if !m.closed {
 			m.worker.runRoundFor(m)
 		}

@@ -19,8 +19,8 @@ var errNoRoom = errors.New("raftlog: the disk has no room for what the stream br
 const (
 	// roomPause is how long the sender of a snapshot that did not fit is kept waiting, since it retries immediately.
 	roomPause = 5 * time.Second
-	// roomTicks is for how long entries are dropped for lack of space. A group that has not released the copy by then needs it, so the
-	// member accepts them.
+	// roomTicks is for how long entries are dropped for lack of space. A group that has neither released the copy by then nor sent
+	// msgNotNeeded needs it, so the member accepts them.
 	roomTicks = uint64(10 * time.Second / tickEvery)
 	// intakeTicks is how long written entries take to show in the disk's free space.
 	intakeTicks = uint64(time.Second / tickEvery)
@@ -63,6 +63,27 @@ func (m *member) hasRoomFor(message *raftpb.Message) bool {
 		m.giveUpForRoom()
 	}
 	return m.worker.ticks >= m.fullUntil
+}
+
+// msgNotNeeded tells a member that its release only waits for the leader's search, which takes long in a large group. It reuses a type that
+// raft never sends to another node, so in versions that do not know it raft rejects it.
+const msgNotNeeded = raftpb.MsgCheckQuorum
+
+// tellNotNeeded sends msgNotNeeded if all that the log had at the member's previous request is committed. That the others answer heartbeats
+// is not enough: their disks may hang. owner: worker
+func (m *member) tellNotNeeded(node uint64) {
+	if m.log.hard.Commit >= m.askedAt[node] {
+		message := &raftpb.Message{Type: msgNotNeeded.Enum(), From: &m.host.Node, To: &node, Term: new(m.term)}
+		m.worker.queueSteps([]step{{member: m, messages: []*raftpb.Message{message}}})
+	}
+	m.askedAt[node] = m.log.last
+}
+
+// hearNotNeeded makes a member that lacks space drop entries for another roomTicks. owner: worker
+func (m *member) hearNotNeeded(term uint64) {
+	if m.fullUntil != 0 && term >= m.log.hard.Term {
+		m.fullUntil = m.worker.ticks + roomTicks
+	}
 }
 
 // intake counts the bytes of entries recently accepted by members that catch up, which the disk's free space does not reflect yet. owner: worker
