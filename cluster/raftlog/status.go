@@ -64,6 +64,12 @@ func (h *Host) Left(group uint64) bool {
 	return h.left[group]
 }
 
+// Damaged reports whether an open group's copy here is known to be damaged, and leaves the serving to other members.
+func (h *Host) Damaged(group uint64) bool {
+	m, err := h.member(group)
+	return err == nil && m.unfit()
+}
+
 // publishStatus builds the Status that other goroutines read. owner: worker
 func (m *member) publishStatus() {
 	m.changed = false

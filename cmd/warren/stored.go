@@ -30,7 +30,7 @@ func (o *operator) showStored(mux *http.ServeMux) {
 	if s.store == nil {
 		return
 	}
-	source := &backup.Source{Node: 1, Store: s.store, Status: s.logs.Status}
+	source := &backup.Source{Node: 1, Store: s.store, Status: s.logs.Status, Damaged: s.logs.Damaged}
 	if s.cluster != nil {
 		source.Node = s.cluster.Self.ID
 		source.Cluster, source.AllAlive = s.cluster.Stored, s.cluster.AllAlive

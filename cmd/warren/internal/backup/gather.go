@@ -208,8 +208,30 @@ func choose(groups []uint64, shown []Shown) (from map[uint64]int, err error) {
 			return nil, fmt.Errorf("group %d: only %d of its %s answered, and what was confirmed may be on the others alone: warren doctor says what is wrong",
 				group, count, english.Count(len(m.Voters), "member"))
 		}
+		if i, ok := intactInstead(&m, shown); m.Damaged && ok {
+			from[group] = i
+		}
 	}
 	return from, nil
+}
+
+// intactInstead returns a node with an intact copy that has all committed entries of the newest one: it is as new, or the newest of an
+// intact majority.
+func intactInstead(newest *Member, shown []Shown) (from int, ok bool) {
+	var best Member
+	count := 0
+	for i := range shown {
+		for _, m := range shown[i].Groups {
+			same := m.Group == newest.Group && m.Era == newest.Era && slices.Equal(m.Voters, newest.Voters)
+			if !same || m.Damaged || !slices.Contains(m.Voters, shown[i].Node) {
+				continue
+			}
+			if count++; count == 1 || m.newer(&best) {
+				best, from = m, i
+			}
+		}
+	}
+	return from, count > 0 && !newest.newer(&best) || 2*count > len(newest.Voters)
 }
 
 func (m *Member) newer(than *Member) bool {

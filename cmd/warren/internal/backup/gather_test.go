@@ -248,3 +248,26 @@ func FuzzRestoreTakesAnything(f *testing.F) {
 		}
 	})
 }
+
+// TestADamagedCopyIsTakenOnlyIfOthersMayLackWhatWasConfirmed: the first node has it, with a log up to 100.
+func TestADamagedCopyIsTakenOnlyIfOthersMayLackWhatWasConfirmed(t *testing.T) {
+	all := []uint64{1, 2, 3}
+	for name, c := range map[string]struct {
+		others []Member
+		want   int
+	}{
+		"another has as much":       {[]Member{{Index: 100, Voters: all}}, 1},
+		"a majority is intact":      {[]Member{{Index: 98, Voters: all}, {Index: 99, Voters: all}}, 2},
+		"one is behind, one away":   {[]Member{{Index: 99, Voters: all}}, 0},
+		"the intact one is behind":  {[]Member{{Index: 99, Voters: all}, {Index: 100, Voters: all, Damaged: true}}, 0},
+		"the members are not clear": {[]Member{{Index: 99, Voters: all[1:]}, {Index: 99, Voters: all[1:]}}, 0},
+	} {
+		shown := []Shown{{Node: 1, Groups: []Member{{Index: 100, Voters: all, Damaged: true}}}}
+		for i, m := range c.others {
+			shown = append(shown, Shown{Node: uint64(i + 2), Groups: []Member{m}})
+		}
+		if from, err := choose([]uint64{0}, shown); err != nil || from[0] != c.want {
+			t.Errorf("%s: %v, %v", name, from, err)
+		}
+	}
+}

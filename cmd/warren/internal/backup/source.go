@@ -27,6 +27,8 @@ type Source struct {
 	Cluster func() (groups []uint64, metadata []meta.KV, err error)
 	// AllAlive reports whether no node that holds groups is down. It may be nil.
 	AllAlive func() bool
+	// Damaged reports whether the copy of a group is known to be damaged. It may be nil.
+	Damaged func(group uint64) bool
 
 	mu     sync.Mutex // guards what follows
 	taking map[string]*activeBackup
@@ -59,6 +61,7 @@ type Shown struct {
 type Member struct {
 	Group, Era, Term, Index uint64
 	Voters                  []uint64
+	Damaged                 bool `json:",omitempty"` // as far as its node knows
 }
 
 const (
@@ -146,7 +149,7 @@ func (s *Source) Take(name string) (shown Shown, err error) {
 			if err != nil || len(of.Voters) == 0 {
 				continue // damaged, or still empty: another node may have it
 			}
-			shown.Groups = append(shown.Groups, Member{of.Group, of.Era, x.Term, x.Index, of.Voters})
+			shown.Groups = append(shown.Groups, Member{of.Group, of.Era, x.Term, x.Index, of.Voters, s.Damaged != nil && s.Damaged(of.Group)})
 		}
 		return nil
 	})
