@@ -2,6 +2,8 @@ package main
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -40,7 +42,10 @@ func loadAndClaim(from settings.Sources) (*settings.Values, error) {
 			_, _ = f.Sync(), f.Close() // keepClaim will find it written
 		}
 	}
-	text, _ := os.ReadFile(file) // without it, the data are this node's
+	text, err := os.ReadFile(file) // without it, the data are this node's
+	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, os.ErrPermission) && mayExist(file) {
+		return nil, fmt.Errorf("the data directory may be another node's: %w. If it is this node's, remove that file", err)
+	}
 	first, own := strings.Fields(string(text)), strings.Fields(claim)
 	if len(first) != 2 || first[0] == own[0] || first[1] == own[1] {
 		return v, nil
@@ -49,6 +54,12 @@ func loadAndClaim(from settings.Sources) (*settings.Values, error) {
 		return nil, err
 	}
 	return loadSettings(from)
+}
+
+// mayExist reports whether a file exists, or the disk does not tell.
+func mayExist(path string) bool {
+	has, err := store.HasFile(filepath.Split(path))
+	return has || err != nil
 }
 
 // keepClaim records that the data directory, which the node has locked, is its own.

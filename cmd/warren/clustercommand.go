@@ -177,7 +177,7 @@ func (c *clusterCall) create() (*authority.Authority, error) {
 	if a, err := c.dir.Signer(); !errors.Is(err, authority.ErrNone) {
 		return a, err
 	}
-	if c.dir.Belongs() || fileExists(c.dir.NodeFile()) || fileExists(c.dir.CAFile()) {
+	if c.dir.Belongs() || mayExist(c.dir.NodeFile()) || mayExist(c.dir.CAFile()) {
 		return nil, fmt.Errorf("%s belongs to a cluster, and lacks the key of its authority: name a copy of authority.pem with --authority, "+
 			"or run warren cluster join with a token of that cluster", c.dir)
 	}

@@ -40,7 +40,7 @@ func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err e
 	}
 	dir := clusterDir(v)
 	switch i, err = authority.Open(dir.Files()); {
-	case errors.Is(err, authority.ErrNone) && !fileExists(dir.NodeFile()):
+	case errors.Is(err, authority.ErrNone) && !mayExist(dir.NodeFile()):
 		return nil, false, nil
 	case err != nil:
 		return nil, false, fmt.Errorf("%w: put it back, or run warren cluster join with a new token", err)

@@ -54,7 +54,7 @@ func goodCookie(v *settings.Values) (authority.Cookie, error) {
 func (s *server) foundCluster(cookie authority.Cookie) error {
 	v, dir := s.values, clusterDir(s.values)
 	if cookie == "" && !s.founds || !v.Boolean("etcd_embed") || clusterBySettings(v) || v.Boolean("cluster_insecure") ||
-		v.Text("cluster_tls.certfile") != "" || clustered.Known(v.Text("data_dir")) || fileExists(dir.NodeFile()) {
+		v.Text("cluster_tls.certfile") != "" || clustered.Known(v.Text("data_dir")) || mayExist(dir.NodeFile()) {
 		return nil
 	}
 	return beginCluster(v)
@@ -68,7 +68,7 @@ func begins(o *clustered.Options) bool { return o.OwnsEtcd() && len(o.Grow) == 0
 
 // checkBegun refuses a first node of which only the certificates are left. The other nodes would mistake its new etcd for their member.
 func checkBegun(v *settings.Values, o *clustered.Options) error {
-	if !begins(o) || !o.Embed.Fresh() || clustered.Known(o.Dir) || !fileExists(begunFile(v)) {
+	if !begins(o) || !o.Embed.Fresh() || clustered.Known(o.Dir) || !mayExist(begunFile(v)) {
 		return nil
 	}
 	return fmt.Errorf("%s has the certificates of a cluster's first node without its data, and would begin a second cluster: put the data back; "+

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/store"
@@ -27,5 +29,31 @@ func TestAMarkerThatCannotBeReadIsNotAbsent(t *testing.T) {
 		if err := check(dir); !errors.Is(err, syscall.ELOOP) || clustered.Known(dir) != (name == "node-id") {
 			t.Errorf("%s: %v; known: %v", name, err, clustered.Known(dir))
 		}
+	}
+}
+
+// withUnreadable returns the settings of a node that shares its base directory, in which a file cannot be read.
+func withUnreadable(t *testing.T, name string) settings.Sources {
+	dir := t.TempDir()
+	file := filepath.Join(dir, name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.Symlink(file, file)); err != nil {
+		t.Skip(err)
+	}
+	return settings.Sources{Environ: []string{"RABBITMQ_MNESIA_BASE=" + dir, "RABBITMQ_NODENAME=second@localhost", "RABBITMQ_NODE_PORT=5673"}}
+}
+
+func TestANodeDoesNotTakeADirectoryWhoseClaimCannotBeRead(t *testing.T) {
+	if _, err := loadAndClaim(withUnreadable(t, "first-node")); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("it goes on with %v", err)
+	}
+}
+
+func TestAnUnreadableMarkerFoundsNoSecondCluster(t *testing.T) {
+	v, err := loadSettings(withUnreadable(t, "cluster/begun"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if checkBegun(v, &clustered.Options{Dir: v.Text("data_dir"), Embed: &etcdmeta.EmbedOptions{Dir: t.TempDir()}}) == nil {
+		t.Error("the node may found a cluster")
 	}
 }
