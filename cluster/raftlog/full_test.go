@@ -85,7 +85,7 @@ func TestAFullDiskWaitsWhileTheLeaderReadsItsCopy(t *testing.T) {
 		"the group commits":       {func(p *play) { p.write(1, roomLeast) }, false},
 		"the leader changes":      {func(p *play) { must(p.t, p.transfer(2)) }, false},
 		"the third is lost":       {func(p *play) { p.cut([]uint64{2}, true) }, true},
-		"the third's disk stalls": {func(p *play) { p.stage.actors[2].hang.set(true); p.write(1, 1<<20) }, true},
+		"the third's disk stalls": {func(p *play) { p.stage.actors[2].hang.set(true); p.write(1, 1) }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			seeded(t, 1)
