@@ -2,7 +2,7 @@ package raftlog
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// A leader reads the entries for a member that catches up on the worker, and nothing is sent before a round ends, not even heartbeats. Raft
+// A leader reads the entries for a member that catches up on the worker, and none of its groups commits before a round ends. Raft
 // would fill the member's whole window at its first response. So each round reads only a little, and the responses to that bring the rest.
 
 // readMax is how much a round reads from the disk for such members, give or take one message.
