@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -37,6 +38,11 @@ func TestMain(m *testing.M) {
 	}
 	if os.Getenv(insideKey) != "" {
 		os.Exit(m.Run())
+	}
+	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		if signal.Ignored(s) { // as in the background, or under nohup. Programs that tests start would inherit that, but not a handler
+			signal.Notify(make(chan os.Signal, 1), s)
+		}
 	}
 	os.Setenv("XDG_STATE_HOME", os.DevNull) // nodes of other tests have the same names: none is found by its name, unless a test says where
 	dir, err := os.MkdirTemp("", "warren")
