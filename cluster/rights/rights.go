@@ -41,6 +41,10 @@ type Env struct {
 	Reached           func(revision int64, do func())
 	// CaughtUp calls done once the view has everything that etcd had at the call. Nil: etcd is never rolled back.
 	CaughtUp func(done func())
+	// LongPause is how long a frozen node takes to be given up by the others. After such a pause the node gets no right until Rejoin has
+	// called done: the voters that grant it may have been given up with it. Rejoin nil: pauses do not matter.
+	LongPause time.Duration
+	Rejoin    func(done func())
 	// Again schedules a call of Ask.
 	Again func()
 	// Send sends bytes to another node. They may be lost.
@@ -61,6 +65,7 @@ type Rights struct {
 	round   round
 	awake   time.Duration    // since when the node has asked without a long pause
 	thawed  time.Duration    // when it resumed after such a pause; 0: there was none
+	rejoins int              // calls of Env.Rejoin that are not done
 	changes map[*change]bool // that wait in Spread
 	held    chan struct{}    // closed when the right is renewed
 }
@@ -120,6 +125,10 @@ func (r *Rights) Ask() {
 	r.mu.Lock()
 	now := r.Now()
 	r.detectPause(now)
+	rejoin := r.pausedLong(now)
+	if rejoin {
+		r.rejoins++
+	}
 	r.round = round{number: max(r.round.number+1, uint64(now)), asked: now, yes: map[uint64]bool{}}
 	number, revision := r.round.number, r.Revision()
 	r.newest = max(r.newest, r.Changed())
@@ -128,6 +137,9 @@ func (r *Rights) Ask() {
 		r.yes(r.Node, number)
 	}
 	r.mu.Unlock()
+	if rejoin {
+		r.Rejoin(r.rejoined)
+	}
 	for _, node := range r.Voters() {
 		if node != r.Node {
 			r.Send(node, encode(kindAsk, uint64(revision), number))
@@ -183,7 +195,7 @@ func (r *Rights) Confirmed(asked time.Duration) {
 
 func (r *Rights) extend(asked time.Duration) {
 	until := int64(asked + Lasts - margin)
-	if until <= r.until.Load() {
+	if until <= r.until.Load() || r.rejoins > 0 || r.pausedLong(r.Now()) {
 		return
 	}
 	r.until.Store(until)
@@ -198,25 +210,6 @@ func (r *Rights) Holds() bool { return int64(r.Now()) < r.until.Load() }
 
 // HoldsFor reports whether the node's right lasts for at least d more.
 func (r *Rights) HoldsFor(d time.Duration) bool { return int64(r.Now()+d) < r.until.Load() }
-
-// detectPause records that the node was frozen if it has not asked for longer than Lasts. That time does not count as being refused.
-func (r *Rights) detectPause(now time.Duration) {
-	if now-r.round.asked > Lasts {
-		r.awake = now
-		if r.round.number > 0 {
-			r.thawed = now
-		}
-	}
-}
-
-// Thawed reports whether the node was frozen for about Lasts or longer, and resumed less than within ago.
-func (r *Rights) Thawed(within time.Duration) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := r.Now()
-	r.detectPause(now)
-	return r.thawed != 0 && now-r.thawed < within
-}
 
 // Wait waits until the node may route. It returns false once the node has asked in vain for as long as patience, or when stop is closed.
 func (r *Rights) Wait(stop <-chan struct{}, patience time.Duration) bool {

@@ -97,6 +97,7 @@ type Node struct {
 	current   *current
 	ways      *detour.Ways
 	again     chan struct{} // capacity 1: wakes the controller
+	arranged  arranged
 
 	witness  atomic.Pointer[meta.KV] // nil: it has not joined
 	unbroken context.Context         // ends when etcd is found to be set back
@@ -342,7 +343,9 @@ func (n *Node) arrange(v *membership.View) {
 	}
 	if err := b.Arrange(layout(v)); err != nil {
 		n.Logger.Error().Err(err).Msg("a group cannot be opened or closed")
+		return
 	}
+	n.arranged.set(v)
 }
 
 func layout(v *membership.View) map[uint64]broker.Placement {

@@ -1,6 +1,7 @@
 package clustered
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/cluster/rights"
 	"github.com/warrenmq/warren/cluster/transport"
@@ -18,12 +20,13 @@ import (
 type current struct {
 	node       *Node
 	rights     *rights.Rights
-	again      chan struct{} // capacity 1: ask immediately
-	asking     sync.Mutex    // one request to etcd at a time
-	probing    sync.Mutex    // one probe at a time
-	allowed    time.Duration // how long etcd has for the next probe; guarded by probing
-	unanswered atomic.Bool   // etcd has not answered the last probe
-	told       atomic.Bool   // the refusal of messages was logged
+	running    context.Context // of run, which makes all calls of rights.Ask
+	again      chan struct{}   // capacity 1: ask immediately
+	asking     sync.Mutex      // one request to etcd at a time
+	probing    sync.Mutex      // one probe at a time
+	allowed    time.Duration   // how long etcd has for the next probe; guarded by probing
+	unanswered atomic.Bool     // etcd has not answered the last probe
+	told       atomic.Bool     // the refusal of messages was logged
 
 	mu     sync.Mutex               // guards what follows
 	askers map[uint64]bool          // nodes that ask etcd for the right, in the last view
@@ -53,6 +56,7 @@ func newCurrent(n *Node) *current {
 	c.rights = rights.New(rights.Env{
 		Node: n.Self.ID, Now: sinceBoot, Nodes: c.others, Voters: c.voters, Asks: c.asked, Look: c.look,
 		Revision: n.metadata.Revision, Changed: n.metadata.Changed, Reached: n.metadata.Reached, CaughtUp: c.caughtUp, Again: c.soon,
+		LongPause: cmp.Or(n.Lease, etcdmeta.DefaultTTL) / 2, Rejoin: c.rejoin,
 		Send: func(node uint64, data []byte) { _ = n.network.Send(node, transport.Notes, data) }, // a lost request is repeated
 	})
 	return c
@@ -116,6 +120,7 @@ func (c *current) soon() {
 
 // run keeps renewing the right until ctx ends.
 func (c *current) run(ctx context.Context) {
+	c.running = ctx
 	every := time.NewTicker(askEvery)
 	defer every.Stop()
 	probed, unsure := sinceBoot(), sinceBoot()
@@ -201,12 +206,8 @@ func (c *current) catchUp(ctx context.Context) {
 		waiting := c.waiting
 		c.waiting = nil
 		c.mu.Unlock()
-		for !c.hasCaughtUp(ctx) {
-			select {
-			case <-time.After(waitPause):
-			case <-ctx.Done():
-				return
-			}
+		if !catchUpWith(ctx, c.node.metadata.Store) {
+			return
 		}
 		for _, done := range waiting {
 			done()
@@ -214,10 +215,20 @@ func (c *current) catchUp(ctx context.Context) {
 	}
 }
 
-func (c *current) hasCaughtUp(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
-	defer cancel()
-	return c.node.metadata.CatchUp(ctx) == nil
+// catchUpWith waits until a part of the metadata has all that etcd has at present. It returns false if ctx ends first.
+func catchUpWith(ctx context.Context, part *etcdmeta.Store) bool {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, catchUpTime)
+		err := part.CatchUp(attempt)
+		if cancel(); err == nil {
+			return true
+		}
+		select {
+		case <-time.After(waitPause):
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // probeEtcd checks that the route to etcd works. Connections that stay silent are closed, and new ones take another route.
