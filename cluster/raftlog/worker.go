@@ -110,11 +110,12 @@ func (r *round) send(m *member, message *raftpb.Message) {
 	r.out.add(m.address(), message)
 }
 
-// inboxBatch holds the content of the inbox for one pass.
+// inboxBatch holds the content of the inbox for one pass, and its round.
 type inboxBatch struct {
 	calls []func()
 	dirty []*member
 	steps []step
+	round round
 }
 
 // run does a pass whenever there is work.
@@ -140,19 +141,21 @@ func (w *worker) pass(t *inboxBatch) (any, stopped bool) {
 		return false, true
 	}
 	any = len(t.calls)+len(t.dirty)+len(t.steps) > 0
-	var r round
+	r := &t.round
 	for _, f := range t.calls {
 		f()
 	}
 	clear(t.calls)
 	for i := range t.steps {
-		w.handleStep(&r, &t.steps[i])
+		w.handleStep(r, &t.steps[i])
 	}
 	clear(t.steps)
 	for _, m := range t.dirty {
 		r.touch(m)
 	}
-	w.runRound(&r)
+	w.runRound(r)
+	clear(r.touched)
+	*r = round{touched: r.touched[:0]}
 	return any, false
 }
 
