@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable/block"
 )
 
@@ -64,6 +65,8 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 		Logger:                      pebbleLogger{r, d.failure},
 		EventListener:               listener(heard, d.failure, &d.bad),
 	}
+	p.Local.ReadaheadConfig = objstorageprovider.NewReadaheadConfig()
+	p.Local.ReadaheadConfig.Set(objstorageprovider.NoReadahead, objstorageprovider.NoReadahead) // see readahead.go
 	d.listen(p.EventListener, r.say)
 	p.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return compression })
 	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {

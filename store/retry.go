@@ -76,7 +76,7 @@ func (r *retries) open(fsys vfs.FS, name string, opts ...vfs.OpenOption) (vfs.Fi
 	if err = r.repeat(name, err, func() error { f, err = fsys.Open(name, opts...); return err }); err != nil {
 		return nil, err
 	}
-	return &retriedFile{File: f, name: name, retries: r}, nil
+	return &retriedFile{File: &aheadFile{File: f}, name: name, retries: r}, nil
 }
 
 // retriedFile is a table or a blob file whose reads are retried.
