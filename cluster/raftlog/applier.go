@@ -18,7 +18,8 @@ type applier struct {
 	conf     *raftpb.ConfState // at index
 	segments entries.Segments
 	cache    *cache
-	index    uint64 // applied
+	cursor   entries.Cursor // open during a task: before the next, a new leader may replace entries
+	index    uint64         // applied
 	term     uint64
 	time     int64 // of the newest entry that was applied
 	progress progress
@@ -137,6 +138,8 @@ func (a *applier) pass(tasks *[]task) bool {
 }
 
 func (a *applier) carryOut(t *task) {
+	a.cursor.Open()
+	defer a.cursor.Close()
 	if t.do != nil {
 		t.do()
 		return

@@ -116,7 +116,7 @@ func (a *applier) read(s oplog.Span) ([]byte, error) {
 	}
 	a.progress.coldReads.Add(1)
 	a.reads.mark()
-	b, err := a.entries.Bytes(s.Index)
+	b, err := a.cursor.Bytes(a.entries, s.Index)
 	a.reads.mark()
 	if errors.Is(err, pebble.ErrNotFound) {
 		err = fmt.Errorf("%w: group %d, entry %d", errLeftOut, a.member.group, s.Index)

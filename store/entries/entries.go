@@ -158,12 +158,16 @@ func (s *Store) lastIn(r pebble.Reader, from uint64) (index, term uint64, ok boo
 
 // iterate calls use with an iterator over the entries from <= index < to of r.
 func (s *Store) iterate(r pebble.Reader, from, to uint64, use func(*pebble.Iterator) error) error {
-	lower, upper := s.generation.Entries(from, to)
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	it, err := s.iterator(r, from, to)
 	if err != nil {
 		return err
 	}
 	return errors.Join(use(it), it.Error(), it.Close())
+}
+
+func (s *Store) iterator(r pebble.Reader, from, to uint64) (*pebble.Iterator, error) {
+	lower, upper := s.generation.Entries(from, to)
+	return r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 }
 
 // entryAt returns the iterator's current entry, and its stored value. Both are borrowed until the iterator moves.

@@ -69,8 +69,7 @@ func (s *Store) open(e *Entry) (oplog.Bytes, error) {
 // the entries' remaining size in bytes.
 func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (left int64, err error) {
 	slices.SortFunc(spans, func(a, b oplog.Span) int { return cmp.Compare(a.Index, b.Index) })
-	lower, upper := s.generation.Entries(from, to+1)
-	it, err := s.store.DB.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	it, err := s.iterator(s.store.DB, from, to+1)
 	if err != nil {
 		return 0, s.explain(err)
 	}
