@@ -40,7 +40,7 @@ var compression = func() pebble.DBCompressionSettings {
 
 // pebbleOptions are Pebble's options for a log of large values that are written once, read soon, and dropped in ranges.
 // docs/design/004-store-options.md has the measurements behind them.
-func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
+func pebbleOptions(o *Options, d *disk, lock *pebble.Lock, cache *pebble.Cache) *pebble.Options {
 	r := &dedupLog{log: o.Log}
 	heard := damageReporter(r, o.Stuck)
 	d.blobs.onDamage = heard
@@ -51,7 +51,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 		ReadOnly:                    o.ReadOnly,
 		ErrorIfNotExists:            o.ReadOnly,
 		DisableConsistencyCheck:     o.Salvage,
-		CacheSize:                   cmp.Or(o.CacheBytes, defaultCache),
+		Cache:                       cache,
 		FormatMajorVersion:          formatVersion,
 		MemTableSize:                cmp.Or(o.MemTableBytes, defaultMemTable),
 		MemTableStopWritesThreshold: 4,

@@ -48,7 +48,7 @@ func (s *Store) Stuck() error {
 	return nil
 }
 
-// pace blocks commits while compactions lag. It runs until the store is closed.
+// pace blocks commits while compactions lag, and adjusts the cache after each flush. It runs until the store is closed.
 func (s *Store) pace() {
 	for {
 		select {
@@ -56,6 +56,7 @@ func (s *Store) pace() {
 			return
 		case <-s.pacer.flushed:
 		}
+		s.cache.adjust(s.DB.Metrics())
 		if s.compactionsLag() {
 			s.mu.Lock()
 			for !s.closed && s.compactionsLag() {

@@ -68,6 +68,7 @@ type Store struct {
 	stall     stallWatch
 	reclaimer *reclaimer
 	pacer     *pacer
+	cache     blockCache
 
 	mu      sync.Mutex // keeps commits in the order of their callbacks
 	pending chan commit
@@ -125,6 +126,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
+	s.cache.adjust(s.DB.Metrics())
 	s.reclaimer = newReclaimer(cmp.Or(o.MemTableBytes, defaultMemTable))
 	if !o.ReadOnly {
 		s.disk.reportMissing()
@@ -175,7 +177,9 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 		return nil, fmt.Errorf("opening the data directory %s: %w", dir, err)
 	}
 	s.disk = d
-	options := pebbleOptions(o, d, lock)
+	s.cache.Cache = pebble.NewCache(cmp.Or(o.CacheBytes, defaultCache))
+	defer s.cache.Unref() // an open database has its own reference
+	options := pebbleOptions(o, d, lock, s.cache.Cache)
 	s.pacer.listen(options.EventListener)
 	options.EventListener.WALCreated = func(info pebble.WALCreateInfo) { s.newest.Store(uint64(info.FileNum)) }
 	if s.DB, err = pebble.Open(dir, options); err != nil {
