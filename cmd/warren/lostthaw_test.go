@@ -54,6 +54,28 @@ func TestGivenUpWhileTheyAreFrozen(t *testing.T) {
 	}
 }
 
+// TestNodesThatThawWithoutEtcdTakeMessages: their publishers wait for longer than cluster_patience, and are not refused.
+func TestNodesThatThawWithoutEtcdTakeMessages(t *testing.T) {
+	l := startLosing(t)
+	l.fill(1, 0)
+	theirs := l.nodes[1].channel()
+	must(t, theirs.Confirm(false))
+	signalAll(t, syscall.SIGSTOP, l.front, l.nodes[1])
+	defer signalAll(t, syscall.SIGCONT, l.front)
+	if _, err := l.nodes[0].channel().QueueDeclare("new", true, false, false, false, nil); err == nil { // it takes longer than a lease
+		t.Error("a queue was declared without etcd")
+	}
+	answer, err := theirs.PublishWithDeferredConfirm("", "lost0", true, false, amqp.Publishing{})
+	signalAll(t, syscall.SIGCONT, l.nodes[1])
+	must(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), clusterPatience)
+	defer cancel()
+	if confirmed, err := answer.WaitContext(ctx); !confirmed {
+		t.Errorf("not confirmed (%v): %s", err, l.nodes[1].stdout.String())
+	}
+	eventually(t, "it warns", func() bool { return strings.Contains(l.nodes[1].stdout.String(), "it takes messages again") })
+}
+
 func signalAll(t *testing.T, s syscall.Signal, processes ...*process) {
 	t.Helper()
 	for _, p := range processes {

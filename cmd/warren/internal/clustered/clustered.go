@@ -362,8 +362,10 @@ func (n *Node) Configure(c *broker.Config) {
 	if c.ClusterName == c.NodeName { // no name is configured
 		c.ClusterName = first(n.registry.View())
 	}
+	v := n.registry.View()
+	n.arranged.set(v) // the broker opens these groups before it takes a message
 	c.Cluster = &broker.Cluster{
-		Peers: lane{n.network, transport.Calls}, Aside: lane{n.network, transport.Asks}, Nodes: n.clusterAPI(), Groups: layout(n.registry.View()), FirstSession: n.Self.Life,
+		Peers: lane{n.network, transport.Calls}, Aside: lane{n.network, transport.Asks}, Nodes: n.clusterAPI(), Groups: layout(v), FirstSession: n.Self.Life,
 		Size: n.size, Want: n.want, Picture: n.current, Others: n.metadata, CaughtUp: n.current.caughtUp, Member: member{n.host, n}, Release: n.host.Release,
 		Leader: func(group uint64) uint64 { _, _, leader := n.host.Members(group); return leader }, Reachable: n.living.reachable,
 	}

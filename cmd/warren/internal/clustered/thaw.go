@@ -12,18 +12,29 @@ import (
 // they are a majority of the old era, and whatever they confirm is lost. So a node takes no message after a long pause until it has asked
 // etcd for the eras.
 
-// rejoinTime bounds that wait, because messages flow while etcd is away.
-const rejoinTime = 5 * time.Second
+const (
+	// rejoinTime bounds that wait, because messages flow while etcd is away.
+	rejoinTime = 5 * time.Second
+	// enterTime bounds the wait for eras that the node knows of, so that a group that cannot be opened does not stop all others for ever.
+	// The controller may first spend 5 s on a write to etcd.
+	enterTime = 30 * time.Second
+)
 
 // rejoin implements rights.Env.Rejoin.
 func (c *current) rejoin(done func()) {
 	n := c.node
 	n.runs.Go(func() {
 		defer done()
-		ctx, cancel := context.WithTimeout(c.running, rejoinTime)
+		asking, cancel := context.WithTimeout(c.running, rejoinTime)
 		defer cancel()
-		known := catchUpWith(ctx, n.nodesPart) && n.arranged.awaitEras(ctx, n.registry.View())
-		if !known && c.running.Err() == nil {
+		told := catchUpWith(asking, n.nodesPart)
+		entering, cancel := context.WithTimeout(c.running, enterTime)
+		defer cancel()
+		switch entered := n.arranged.awaitEras(entering, n.registry.View()); {
+		case c.running.Err() != nil:
+		case !entered:
+			n.Logger.Error().Msg("this node was frozen, and has not reopened the groups that were recovered: it takes messages again, and may lose theirs")
+		case !told:
 			n.Logger.Warn().Msg("this node was frozen, and etcd does not tell whether its groups were recovered without it: it takes messages again")
 		}
 	})
