@@ -81,6 +81,7 @@ func TestTheLastEntriesOfABurstAreSentAgain(t *testing.T) {
 func TestAMemberOfABusyGroupLearnsOfItsRemoval(t *testing.T) {
 	b := busyGroup(t)
 	b.commitEach(busyAppends)
+	b.stage.actors[1].member.intactUntil = intactTicks // a search would let the group become quiet
 	must(t, b.stage.actors[1].host.Reach(theGroup, []uint64{1, 2}))
 	must(t, b.stage.actors[1].tick())
 	b.exchange()

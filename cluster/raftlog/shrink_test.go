@@ -1,0 +1,33 @@
+package raftlog
+
+import (
+	"slices"
+	"testing"
+)
+
+// TestShrinkingKeepsAnIntactCopy, though no member knows of its damage when it begins.
+func TestShrinkingKeepsAnIntactCopy(t *testing.T) {
+	for name, c := range map[string]struct{ wish, spoilt, voters []uint64 }{
+		"to two damaged copies": {[]uint64{1, 2}, []uint64{1, 2}, []uint64{1, 2, 3}},
+		"to one damaged copy":   {[]uint64{1}, []uint64{1, 3}, []uint64{1, 2, 3}},
+		"to two intact copies":  {[]uint64{1, 2}, []uint64{3}, []uint64{1, 2}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			seeded(t, 1)
+			p := ledByTheFirst(t)
+			first := p.writeMany(2)
+			p.snapshotAll()
+			for _, id := range c.spoilt {
+				p.spoil(p.stage.actors[id], first)
+			}
+			for _, a := range p.stage.actors {
+				must(t, a.host.Reach(theGroup, c.wish))
+			}
+			must(t, p.run(10*electionTicks))
+			if !slices.Equal(p.stage.actors[1].member.log.conf.Voters, c.voters) {
+				t.Errorf("want the voters %v:\n%s", c.voters, p.status())
+			}
+			must(t, p.stage.end())
+		})
+	}
+}
