@@ -245,3 +245,40 @@ func TestDeadLettersGoWithTheirVHost(t *testing.T) {
 		t.Errorf("%d messages of the old vhost are in the new one", ready)
 	}
 }
+
+// TestALetterThatMustArriveTakesNoMemoryOfAnExchangeForATarget: without a queue behind it, the letter would be gone.
+func TestALetterThatMustArriveTakesNoMemoryOfAnExchangeForATarget(t *testing.T) {
+	for kind, arguments := range map[string]protocol.Table{
+		"x-recent-history":        {{Key: "x-recent-history-length", Value: int32(1)}},
+		"x-delayed-message":       {{Key: "x-delayed-type", Value: "fanout"}},
+		"x-message-deduplication": {{Key: "x-cache-size", Value: int32(10)}},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			c := connect(t, start(t))
+			c.channel(1)
+			c.send(1, &protocol.ExchangeDeclare{Exchange: "x", Type: kind, Durable: true, Arguments: arguments.Raw()})
+			expect[*protocol.ExchangeDeclareOk](c, 1)
+			c.send(1, &protocol.ExchangeBind{Source: "x", Destination: "amq.direct"})
+			expect[*protocol.ExchangeBindOk](c, 1)
+			c.queue(1, protocol.QueueDeclare{Queue: "dead"})
+			c.queue(1, protocol.QueueDeclare{Queue: "work", Durable: true, Arguments: protocol.Table{
+				{Key: "x-queue-type", Value: "quorum"}, {Key: "x-overflow", Value: "reject-publish"}, {Key: "x-dead-letter-strategy", Value: "at-least-once"},
+				{Key: "x-dead-letter-exchange", Value: "x"},
+			}.Raw()})
+			bind := func(queue, exchange, key string) {
+				c.send(1, &protocol.QueueBind{Queue: queue, Exchange: exchange, RoutingKey: key})
+				expect[*protocol.QueueBindOk](c, 1)
+			}
+			bind("work", "amq.fanout", "")
+			bind("dead", "amq.direct", "second")
+			for _, key := range []string{"first", "second"} {
+				c.publish(1, message{exchange: "amq.fanout", key: key, properties: withHeaders(protocol.Field{Key: "x-delay", Value: int32(1)})})
+				c.reject(1, "work")
+			}
+			eventually(t, "the second arrives", func() bool { ready, _ := c.count(1, "dead"); return ready == 1 })
+			bind("dead", "amq.direct", "first")
+			eventually(t, "the first arrives", func() bool { ready, _ := c.count(1, "dead"); return ready == 2 })
+		})
+	}
+}

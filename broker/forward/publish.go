@@ -15,10 +15,9 @@ import (
 // inherited is the flags that a dead letter keeps from the message: all those that still match its properties.
 const inherited = message.FlagPersistent | message.FlagHighest | message.FlagDedup | message.FlagFilter | message.FlagRekeyed
 
-// publish rewrites a dead letter, routes it, and gathers it for every group on its route. The letters of a deleted queue need not arrive:
-// if no target accepts them, they would be retried for ever.
+// publish rewrites a dead letter, routes it, and gathers it for every group on its route.
 func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
-	sent := letter{keep: from.Config.AtLeastOnce && !from.Ended}
+	sent := letter{keep: mustArrive(from)}
 	var m message.Message
 	if opened, waits := f.open(from, l, &m); !opened {
 		return letter{refused: waits, keep: waits}
@@ -80,12 +79,25 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 	}
 	route, _ := withoutCycles(c, routing.Find(v, x, want), deaths)
 	if route.Held {
+		if mustArrive(from) && reachesNoQueue(v, x, *want) {
+			return &routing.Route{}
+		}
 		want.Through = true
 		if through, cut := withoutCycles(c, routing.Find(v, x, want), deaths); cut {
 			return through
 		}
 	}
 	return route
+}
+
+// mustArrive reports whether a queue keeps its dead letters until a target has them. A deleted queue does not: if no target accepts them,
+// they would be retried for ever.
+func mustArrive(from *queue.Origin) bool { return from.Config.AtLeastOnce && !from.Ended }
+
+// reachesNoQueue reports whether a message would get no further than the hidden queues of exchanges.
+func reachesNoQueue(v *topology.VHost, x *topology.Exchange, m routing.Message) bool {
+	m.Through, m.Due, m.Undecided = true, true, true
+	return routing.Find(v, x, &m).Unroutable
 }
 
 // seedOf has a random exchange choose the same queue whenever a letter is sent: only that queue can recognise a copy. The odd factor keeps
