@@ -30,9 +30,9 @@ func (g *Group) lag() int64 {
 }
 
 // firstCommand returns what a new leader proposes first. One that has its time from the last leader still lags; one that has it from its
-// own clock, after a restart, does not.
+// own clock, after a restart, does not. One that lags much more has a wrong clock and cannot tell: late timers are better than early ones.
 func (g *Group) firstCommand() queue.Command {
-	if g.lag() < g.set.Lag()/2 {
+	if lag, recorded := g.lag(), g.set.Lag(); recorded > 0 && (lag < recorded/2 || lag > recorded+recorded/2) {
 		return &queue.Restarted{}
 	}
 	return &queue.Began{}

@@ -36,3 +36,27 @@ func TestAJumpOfTheClockIsLeftOutOnce(t *testing.T) {
 		})
 	}
 }
+
+// TestOneClockThatIsAheadMakesNoDowntimeOfAJump: all members have started, and the leader has the log's time from a voter.
+func TestOneClockThatIsAheadMakesNoDowntimeOfAJump(t *testing.T) {
+	const hour = 3600_000
+	var system atomic.Int64
+	w := newWorld(t, func(h *Hooks) { h.TrueTime = system.Load })
+	system.Store(w.now.Load() + hour)
+	w.group.NoteLag()
+	q := w.declare("q", protocol.Field{Key: "x-message-ttl", Value: int32(60_000)})
+	w.propose(declare(q))
+	w.publish(0, q.ID, "for a minute")
+	w.onMachine(func(*queue.Set) {})
+	w.lead(false)
+	w.now.Store(system.Load())
+	system.Add(2 * hour)
+	w.lead(true)
+	w.now.Add(10_000)
+	w.propose(&queue.Tick{})
+	w.onMachine(func(s *queue.Set) {
+		if counts, _ := s.Counts(queue.ID(q.ID)); counts.Ready != 1 {
+			t.Error("the message has expired")
+		}
+	})
+}
