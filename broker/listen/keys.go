@@ -51,10 +51,14 @@ func openBlock(block *pem.Block, password string) (*pem.Block, error) {
 		return &pem.Block{Type: block.Type, Bytes: der}, nil
 	}
 	registerPBKDF2()
+	registerCiphers()
 	key, _, err := pkcs8.ParsePrivateKey(block.Bytes, []byte(password))
-	if err != nil && strings.Contains(err.Error(), "supported") { // the library's errors have no types
+	switch {
+	case errors.Is(err, errKeyDamaged):
+		return nil, err
+	case err != nil && strings.Contains(err.Error(), "supported"): // the library's errors have no types
 		return nil, fmt.Errorf("the private key's encryption is not supported (%w): convert it with openssl pkcs8 -topk8 -v2 aes256", err)
-	} else if err != nil {
+	case err != nil:
 		return nil, fmt.Errorf("%w (%w)", errPassword, err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
