@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
+	"github.com/warrenmq/warren/store"
 )
 
 // clusterBySettings reports whether the settings name the node's cluster, so that it is in that cluster whenever it starts.
@@ -68,8 +69,11 @@ func begins(o *clustered.Options) bool { return o.OwnsEtcd() && len(o.Grow) == 0
 
 // checkBegun refuses a first node of which only the certificates are left. The other nodes would mistake its new etcd for their member.
 func checkBegun(v *settings.Values, o *clustered.Options) error {
-	if !begins(o) || !o.Embed.Fresh() || clustered.Known(o.Dir) || !mayExist(begunFile(v)) {
+	if !begins(o) || !o.Embed.Fresh() || !mayExist(begunFile(v)) {
 		return nil
+	}
+	if known, err := store.HasFile(o.Dir, clustered.IdentityFile); known || err != nil {
+		return err
 	}
 	return fmt.Errorf("%s has the certificates of a cluster's first node without its data, and would begin a second cluster: put the data back; "+
 		"or move %s away, run rabbitmqctl forget_cluster_node %s on another node, and join anew. If no other node is left, remove %s",

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
@@ -55,5 +56,15 @@ func TestAnUnreadableMarkerFoundsNoSecondCluster(t *testing.T) {
 	}
 	if checkBegun(v, &clustered.Options{Dir: v.Text("data_dir"), Embed: &etcdmeta.EmbedOptions{Dir: t.TempDir()}}) == nil {
 		t.Error("the node may found a cluster")
+	}
+}
+
+// TestAnUnreadableIdentityFoundsNoSecondCluster: the next look at it may succeed, and find it missing.
+func TestAnUnreadableIdentityFoundsNoSecondCluster(t *testing.T) {
+	v, err := loadSettings(withUnreadable(t, clustered.IdentityFile))
+	must(t, err)
+	must(t, authority.WriteFile(begunFile(v), nil))
+	if err := checkBegun(v, &clustered.Options{Dir: v.Text("data_dir"), Embed: &etcdmeta.EmbedOptions{Dir: t.TempDir()}}); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("it goes on with %v", err)
 	}
 }
