@@ -32,10 +32,11 @@ func (w *walk) hold(x *topology.Exchange) bool {
 		if w.m.Through || w.wouldLoop(x) {
 			return false
 		}
-		if w.leadsNowhere(x) { // its key would have a second attempt dropped
+		if bindsQueue(x) || !ReachesNoQueue(w.v, x, *w.m) {
+			w.route.Unroutable = false
+		} else if w.leadsNowhere(x) { // its key would have a second attempt dropped
 			return true
 		}
-		w.route.Unroutable = false
 	case matching.Remembers:
 		if value, ok := w.m.Headers.Lookup(headerNoStore); ok {
 			if noStore, _ := value.Bool(); noStore {
@@ -49,13 +50,24 @@ func (w *walk) hold(x *topology.Exchange) bool {
 	return true
 }
 
-// leadsNowhere reports whether no queue could get the message from a deduplicating exchange, or from its alternate exchange.
-func (w *walk) leadsNowhere(x *topology.Exchange) bool {
+// bindsQueue reports whether a queue is bound directly to an exchange.
+func bindsQueue(x *topology.Exchange) bool {
 	for e := range x.Outgoing {
 		if !e.ToExchange {
-			return false
+			return true
 		}
 	}
+	return false
+}
+
+// ReachesNoQueue reports whether a message would get no further than the hidden queues of exchanges.
+func ReachesNoQueue(v *topology.VHost, x *topology.Exchange, m Message) bool {
+	m.Through, m.Due, m.Undecided = true, true, true
+	return Find(v, x, &m).Unroutable
+}
+
+// leadsNowhere reports whether not even a hidden queue could get the message from a deduplicating exchange, or from its alternate exchange.
+func (w *walk) leadsNowhere(x *topology.Exchange) bool {
 	ahead := *w.m
 	ahead.Through, ahead.Undecided = true, true
 	return Find(w.v, x, &ahead).Empty()

@@ -53,3 +53,25 @@ func TestARandomExchangeBehindADeduplicatingOneChoosesOnce(t *testing.T) {
 		}
 	}
 }
+
+// TestAMessageForHiddenQueuesOnlyIsUnroutable behind a deduplicating exchange too. They still get it.
+func TestAMessageForHiddenQueuesOnlyIsUnroutable(t *testing.T) {
+	arguments := protocol.Table{{Key: "x-cache-size", Value: int32(1)}, {Key: "x-delayed-type", Value: "fanout"}}.Raw()
+	headers := protocol.Table{{Key: headerDelay, Value: int32(1)}}
+	for _, behind := range []string{"x-recent-history", "x-delayed-message"} {
+		w := newWorld(t)
+		for name, kind := range map[string]string{"once": "x-message-deduplication", "next": behind} {
+			d := topology.ExchangeDeclaration{VHost: "/", Name: name, Type: kind, Arguments: arguments}
+			w.must(w.editor.DeclareExchange(context.Background(), d, topology.Unlimited("anybody"), nil))
+		}
+		w.bind("once", "next", "", true)
+		if r := w.route("once", headers, "k"); r.Empty() || !r.Unroutable {
+			t.Errorf("%s without a queue: %+v", behind, r)
+		}
+		w.queue("q")
+		w.bind("next", "q", "", false)
+		if r := w.route("once", headers, "k"); r.Empty() || r.Unroutable {
+			t.Errorf("%s with a queue: %+v", behind, r)
+		}
+	}
+}
