@@ -282,3 +282,31 @@ func TestALetterThatMustArriveTakesNoMemoryOfAnExchangeForATarget(t *testing.T) 
 		})
 	}
 }
+
+// TestALetterThatMustArriveWaitsIfItsCycleLeavesOnlyAHistory: the queue that is bound does not get it.
+func TestALetterThatMustArriveWaitsIfItsCycleLeavesOnlyAHistory(t *testing.T) {
+	t.Parallel()
+	c := connect(t, start(t))
+	c.channel(1)
+	c.send(1, &protocol.ExchangeDeclare{Exchange: "x", Type: "x-recent-history", Durable: true})
+	expect[*protocol.ExchangeDeclareOk](c, 1)
+	c.send(1, &protocol.ExchangeBind{Source: "x", Destination: "amq.direct"})
+	expect[*protocol.ExchangeBindOk](c, 1)
+	c.queue(1, protocol.QueueDeclare{Queue: "dead"})
+	c.queue(1, protocol.QueueDeclare{Queue: "work", Durable: true, Arguments: protocol.Table{
+		{Key: "x-queue-type", Value: "quorum"}, {Key: "x-overflow", Value: "reject-publish"}, {Key: "x-dead-letter-strategy", Value: "at-least-once"},
+		{Key: "x-dead-letter-exchange", Value: "x"}, {Key: "x-message-ttl", Value: int32(1)},
+	}.Raw()})
+	bind := func(queue, exchange, key string) {
+		c.send(1, &protocol.QueueBind{Queue: queue, Exchange: exchange, RoutingKey: key})
+		expect[*protocol.QueueBindOk](c, 1)
+	}
+	bind("work", "x", "")
+	bind("work", "amq.fanout", "")
+	bind("dead", "amq.direct", "second")
+	c.publish(1, message{exchange: "amq.fanout", key: "first"})
+	c.publish(1, message{exchange: "amq.fanout", key: "second"})
+	eventually(t, "the second arrives", func() bool { ready, _ := c.count(1, "dead"); return ready == 1 })
+	bind("dead", "amq.direct", "first")
+	eventually(t, "the first arrives", func() bool { ready, _ := c.count(1, "dead"); return ready == 2 })
+}

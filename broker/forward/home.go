@@ -71,14 +71,13 @@ func Revive(m *message.Message) {
 
 // move proposes a job's message to its new queues. If none of them is left, or only an exchange's history queue, the message goes back to its queue.
 func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Message, l *fetched) letter {
-	route, vhost := &routing.Route{Unroutable: true}, from.VHost
+	route, vhost := &routing.Route{}, from.VHost
 	for _, id := range l.To.Queues {
 		q := c.QueueByID(uint64(id))
 		if q == nil {
 			continue
 		}
 		vhost = q.VHost // the same for all
-		route.Unroutable = route.Unroutable && q.Hidden() && q.Config.Type != queue.Relay
 		route.Held = route.Held || q.Hidden()
 		route.Delays = route.Delays || q.Config.Type == queue.Relay && !q.Config.Dedup
 		at := slices.IndexFunc(route.Groups, func(g routing.GroupQueues) bool { return g.Group == q.Group })
@@ -88,7 +87,7 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		}
 		route.Groups[at].Queues = append(route.Groups[at].Queues, id)
 	}
-	if route.Unroutable {
+	if onlyHistories(c, route) {
 		return letter{back: true}
 	}
 	p, err := f.pairs.Of(vhost)

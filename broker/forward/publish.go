@@ -78,14 +78,15 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 		want.More = MoreKeys(m)
 	}
 	route, _ := withoutCycles(c, routing.Find(v, x, want), deaths)
-	if route.Held {
-		if mustArrive(from) && reachesNoQueue(v, x, *want) {
-			return &routing.Route{}
-		}
-		want.Through = true
-		if through, cut := withoutCycles(c, routing.Find(v, x, want), deaths); cut {
-			return through
-		}
+	if !route.Held {
+		return route
+	}
+	want.Through = true
+	if through, cut := withoutCycles(c, routing.Find(v, x, want), deaths); cut {
+		route = through
+	}
+	if mustArrive(from) && (onlyHistories(c, route) || routing.ReachesNoQueue(v, x, *want)) {
+		return &routing.Route{}
 	}
 	return route
 }
@@ -94,10 +95,16 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 // they would be retried for ever.
 func mustArrive(from *queue.Origin) bool { return from.Config.AtLeastOnce && !from.Ended }
 
-// reachesNoQueue reports whether a message would get no further than the hidden queues of exchanges.
-func reachesNoQueue(v *topology.VHost, x *topology.Exchange, m routing.Message) bool {
-	m.Through, m.Due, m.Undecided = true, true, true
-	return routing.Find(v, x, &m).Unroutable
+// onlyHistories reports whether a route has no queues but those of recent-history exchanges, which pass nothing on.
+func onlyHistories(c *topology.Catalog, route *routing.Route) bool {
+	for _, g := range route.Groups {
+		for _, id := range g.Queues {
+			if q := c.QueueByID(uint64(id)); q != nil && (!q.Hidden() || q.Config.Type == queue.Relay) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // seedOf has a random exchange choose the same queue whenever a letter is sent: only that queue can recognise a copy. The odd factor keeps
