@@ -298,7 +298,7 @@ func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 	}
 	if route.Unroutable && c.content.Mandatory {
 		r.returnMessage(c, m)
-		if m.Flags&message.FlagProducer != 0 && route.Empty() {
+		if m.Flags&message.FlagProducer != 0 {
 			r.door.Unsent(m.Sequence)
 		}
 	}

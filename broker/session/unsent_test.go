@@ -379,3 +379,23 @@ func TestNumbersOfABrokenChannelComeAgain(t *testing.T) {
 		})
 	}
 }
+
+// TestAReturnedNumberComesAgainThoughAHistoryHasIt, also to a queue that is not new to the connection.
+func TestAReturnedNumberComesAgainThoughAHistoryHasIt(t *testing.T) {
+	p := newNumbered(t, newNode(t))
+	if err := p.ch.ExchangeDeclare("history", "x-recent-history", false, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.ch.ExchangeBind("history", "", "amq.fanout", false, nil); err != nil {
+		t.Fatal(err)
+	}
+	p.send(true, 1)
+	returned := p.ch.NotifyReturn(make(chan amqp.Return, 1))
+	p.sendThrough("amq.fanout", 2)
+	<-returned
+	if err := p.ch.QueueBind(p.name, "", "amq.fanout", false, nil); err != nil {
+		t.Fatal(err)
+	}
+	p.sendThrough("amq.fanout", 3, 2, 2, 3)
+	p.holds("1 3 2")
+}
