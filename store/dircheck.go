@@ -162,7 +162,9 @@ func unmarked(fs vfs.FS, dir string, names []string) error {
 	for _, name := range names {
 		switch {
 		case strings.HasPrefix(name, "MANIFEST-"):
-			newest = max(newest, name)
+			if len(name) >= len(newest) { // names are sorted, but numbers outgrow their six digits
+				newest = name
+			}
 		case found == "" && (strings.HasSuffix(name, ".log") && ownName.MatchString(name) || strings.HasPrefix(name, optionsPrefix) || name == keys.SyncedFile):
 			found = name
 		}
