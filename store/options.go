@@ -27,6 +27,11 @@ const (
 	formatVersion = pebble.FormatValueSeparation
 	// fileBytes is the size of the files that a memtable is flushed to. The more files there are, the longer their removal takes.
 	fileBytes = 16 << 20
+	// manifestPart is the part of a memtable's size at which a new manifest begins. A start holds every table that the manifest has ever
+	// named in memory, which takes ten times the manifest's size.
+	manifestPart = 16
+	// shardFiles is the least size of a shard of the cache of open files. Pebble would make a shard for each core, however small.
+	shardFiles = 100
 )
 
 // compression compresses blocks that shrink. Sampling detects those that do not, such as encrypted or already compressed data, so they cost
@@ -65,6 +70,8 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock, cache *pebble.Cache) 
 		Logger:                      pebbleLogger{r, d.failure},
 		EventListener:               listener(heard, d.failure, &d.bad),
 	}
+	p.MaxManifestFileSize = int64(p.MemTableSize / manifestPart)
+	p.Experimental.FileCacheShards = max(1, p.MaxOpenFiles/shardFiles)
 	p.Local.ReadaheadConfig = objstorageprovider.NewReadaheadConfig()
 	p.Local.ReadaheadConfig.Set(objstorageprovider.NoReadahead, objstorageprovider.NoReadahead) // see readahead.go
 	d.listen(p.EventListener, r.say)
