@@ -64,6 +64,8 @@ type Host struct {
 
 	opening sync.Mutex // serialises Open and Drop; separate from mu because they are slow, and messages must not wait
 
+	searchTurn chan struct{} // full while a copy is searched: see awaitTurn
+
 	mu        sync.Mutex
 	open      map[uint64]*member
 	streams   map[uint64][]sending // queued snapshots, by node that one is being sent to
@@ -103,7 +105,7 @@ func newHost(o Options) *Host {
 	}
 	h := &Host{
 		Options: o, open: map[uint64]*member{}, streams: map[uint64][]sending{}, receiving: map[uint64]bool{}, left: map[uint64]bool{},
-		soon: afterAWhile, closed: make(chan struct{}),
+		soon: afterAWhile, closed: make(chan struct{}), searchTurn: make(chan struct{}, 1),
 	}
 	for range o.Workers {
 		h.workers = append(h.workers, newWorker(h))

@@ -24,7 +24,10 @@ func (h *Host) Search(groups []uint64, done func()) {
 			if err != nil {
 				continue // closed meanwhile
 			}
-			err = m.search()
+			if err = m.awaitTurn(); err == nil {
+				err = m.search()
+				m.endTurn()
+			}
 			if errors.Is(err, errEnded) {
 				return
 			}
@@ -52,6 +55,10 @@ func (m *member) mayBeOnlyCopy() bool {
 
 // searchCopy is the search of mayBeOnlyCopy. One that fails is repeated after a pause, unless it has found damage.
 func (m *member) searchCopy() {
+	if m.awaitTurn() != nil {
+		return
+	}
+	defer m.endTurn()
 	err := m.host.beginReceiving(m.group) // no snapshot replaces the copy meanwhile, and Close waits
 	if err == nil {
 		defer m.host.endReceiving(m.group)
@@ -70,6 +77,21 @@ func (m *member) searchCopy() {
 		m.logger.Warn().Err(err).Msg("this node's copy of the group cannot be read, so the others are kept")
 	})
 }
+
+// awaitTurn waits until no other copy on the host is searched: all at once would leave no time for heartbeats and commits. It fails if the
+// host or the member closes first. Otherwise endTurn must follow.
+func (m *member) awaitTurn() error {
+	select {
+	case m.host.searchTurn <- struct{}{}:
+		return nil
+	case <-m.host.closed:
+		return errEnded
+	case <-m.gone:
+		return oplog.ErrClosed
+	}
+}
+
+func (m *member) endTurn() { <-m.host.searchTurn }
 
 // search reads all that the group needs of this copy. The tail comes first, so that a snapshot in between leaves no entry unread.
 func (m *member) search() error {

@@ -3,7 +3,9 @@ package raftlog
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -65,4 +67,46 @@ func TestADamagedSnapshotOfAnIdleGroupIsWrittenAnew(t *testing.T) {
 	n = start(t, fs, Options{})
 	n.notes(1).wait(1)
 	n.stop()
+}
+
+// TestAHostSearchesOneCopyAtATime: all at once leave no time for heartbeats and commits.
+func TestAHostSearchesOneCopyAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, vfs.NewMem(), Options{SnapshotBytes: 100})
+		defer n.stop()
+		resume := n.stallSearch(t, 1)
+		waiting, closing := n.notes(2).log.(*member), n.notes(3).log.(*member)
+		var ended atomic.Int32
+		n.host.Search([]uint64{2}, func() { ended.Add(1) })
+		go func() { waiting.searchCopy(); ended.Add(1) }()
+		go func() { closing.searchCopy(); ended.Add(1) }()
+		if synctest.Wait(); ended.Load() != 0 {
+			t.Errorf("%d searches have run beside another", ended.Load())
+		}
+		if n.host.receiving[2] {
+			t.Error("a group that only waits for its turn cannot receive a snapshot")
+		}
+		must(t, closing.Close())
+		if synctest.Wait(); ended.Load() == 0 {
+			t.Error("a closed member waits for its turn")
+		}
+		resume()
+		if synctest.Wait(); ended.Load() != 3 || waiting.intactUntil == 0 || closing.intactUntil != 0 {
+			t.Errorf("%d searches have ended; intact until %d, the closed copy until %d", ended.Load(), waiting.intactUntil, closing.intactUntil)
+		}
+	})
+}
+
+// stallSearch opens a group, and starts a search that meets a damaged entry. It waits for the applier until resume is called.
+func (n *node) stallSearch(t *testing.T, group uint64) (resume func()) {
+	m := n.notes(group)
+	propose(t, m.log, 1, 1, strings.Repeat("x", 200))
+	m.wait(1)
+	synctest.Wait() // for the snapshot
+	must(t, n.store.DB.Set(keys.Generation{Group: group}.Entry(nil, m.spans[0].Index), []byte("?"), nil))
+	resumed := make(chan struct{})
+	must(t, m.log.Do(func() { <-resumed }))
+	n.host.Search([]uint64{group}, func() {})
+	synctest.Wait()
+	return func() { close(resumed) }
 }
