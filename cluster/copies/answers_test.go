@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // TestAClosedCopyWaitsForALateAnswer: the leader takes it for closed, so it must acknowledge nothing meanwhile.
@@ -54,4 +56,28 @@ func TestNothingIsGivenUpBeforeAllIsRead(t *testing.T) {
 	search.end()
 	pass(1)
 	n.did("release 1? closed: false")
+}
+
+// TestAFullDiskIsNotSearched: a copy that is given up for room is no sign of damage in the others, even if it has to be used again.
+func TestAFullDiskIsNotSearched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		places := map[uint64]Place{1: three}
+		n := newNode(t, places)
+		search := &slowSearch{node: n}
+		n.copies.Member = search
+		n.served[1], n.free[1] = oplog.ErrOutdated, true
+		n.arrange(places)
+		n.answer()
+		n.arrange(places)
+		time.Sleep(releaseTimeout)
+		n.arrange(places)
+		n.did("release 1? closed: false", "close 1", "open 1 [1 2 3]")
+		if search.end != nil {
+			t.Fatal("all copies are read")
+		}
+		n.served[1] = errRotten
+		if n.arrange(places); search.end == nil {
+			t.Error("damage in the same copy starts no search")
+		}
+	})
 }

@@ -65,7 +65,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 		c.Logger.Warn().Uint64("group", id).Msg("the group cannot do without this node's copy: another one has gone meanwhile. It is used again")
 		delete(c.closed, id)
 		c.note(id, nil) // so that Arrange reopens it
-		c.reopened = true
+		c.reopened = c.reopened || !errors.Is(damage, oplog.ErrOutdated)
 		return nil
 	}
 	if c.released(id, !served) != yes {
@@ -176,12 +176,14 @@ func (c *Copies) ask(id uint64, closed bool) {
 	})
 }
 
-// search starts a scan of all copies as soon as new damage is met, or a damaged copy was reopened.
+// search starts a scan of all copies as soon as new damage is met, or a damaged copy was reopened. A full disk is no reason for one.
 func (c *Copies) search() {
 	found := c.reopened
 	c.reopened = false
-	for id := range c.Damage() {
-		found, c.met[id] = found || !c.met[id], true
+	for id, damage := range c.Damage() {
+		if !errors.Is(damage, oplog.ErrOutdated) {
+			found, c.met[id] = found || !c.met[id], true
+		}
 	}
 	if found && c.givesUp == nil {
 		c.readAll()

@@ -3,7 +3,6 @@ package raftlog
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -106,5 +105,5 @@ func (m *member) giveUpForRoom() {
 	if cmp.Or(len(m.wantVoters), len(m.log.conf.Voters)) < 3 {
 		return
 	}
-	m.damaged(fmt.Errorf("%w: the copy is outdated, and the disk has no room for what it lacks", oplog.ErrDamaged))
+	m.damaged(oplog.ErrOutdated)
 }

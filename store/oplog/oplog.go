@@ -14,6 +14,7 @@ package oplog
 
 import (
 	"errors"
+	"fmt"
 	"io"
 )
 
@@ -28,6 +29,9 @@ var ErrGone = errors.New("oplog: no such bytes in the log")
 
 // ErrDamaged is returned, wrapped, by a log whose stored bytes differ from what was written. The log stops serving, unless the error is also ErrPartly.
 var ErrDamaged = errors.New("the log of the group is damaged")
+
+// ErrOutdated is the ErrDamaged of a copy that is given up for lack of space. It is no sign of a faulty disk.
+var ErrOutdated = fmt.Errorf("%w: the copy is outdated, and the disk has no room for what it lacks", ErrDamaged)
 
 // ErrPartly accompanies ErrDamaged in Log.Damage when the log keeps serving its intact data, because no other member has a copy.
 var ErrPartly = errors.New("some of what is stored cannot be read, and the rest is served")
