@@ -52,6 +52,7 @@ type Broker struct {
 	listeners        []*listen.Listener
 	httpListeners    []*listen.Listener // for the HTTP API
 	metricsListeners []*listen.Listener // for Prometheus
+	listening        listening
 	management       *management.Server
 	metrics          *metrics.Server
 	sessions         tasks
@@ -363,18 +364,13 @@ const closeTime = 5 * time.Second
 // Close stops the broker. Clients receive connection.close, and accepted messages are flushed. Further calls wait for the first,
 // unless Config.Fatal has been called: it may be the caller, on a goroutine that the first waits for.
 func (b *Broker) Close() error {
-	if b.closing.Swap(true) {
+	if !b.beginClosing() {
 		if !b.failed.Load() {
 			<-b.closed
 		}
 		return nil
 	}
 	defer close(b.closed)
-	b.groups.closing.Store(true)
-	b.stop()
-	for _, l := range b.sockets() {
-		_ = l.Close()
-	}
 	if b.metrics != nil {
 		_ = b.metrics.Close()
 	}
@@ -405,6 +401,9 @@ func (b *Broker) waitForSessions() {
 	case <-time.After(closeTime):
 	}
 	b.registry.Abort()
+	b.listening.turn.Lock()
+	b.endLingering()
+	b.listening.turn.Unlock()
 	select {
 	case <-done:
 	case <-time.After(closeTime):

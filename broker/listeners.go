@@ -86,6 +86,10 @@ func (b *Broker) serve(l *listen.Listener, conn net.Conn) {
 		}
 		conn = wrapped
 	}
+	if b.listening.lingering.Load() {
+		b.answerCheck(l, conn)
+		return
+	}
 	ready, err := l.Prepare(b.running, listen.Direct(conn))
 	if err != nil {
 		env.Logger.Warn().Err(err).Str("peer", conn.RemoteAddr().String()).Msg("connection refused")

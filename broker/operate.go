@@ -24,16 +24,26 @@ func (b *Broker) Operator() (user, password string) { return b.env.Load().Author
 func (b *Broker) ForgetLogins() { b.env.Load().Authority.Forget() }
 
 // SuspendListeners stops accepting connections on all addresses until [Broker.ResumeListeners]. Open connections are unaffected.
+// Behind a balancer set up by warren lb config it takes 1.5 s, and the AMQP ports answer its health checks while clients remain.
 func (b *Broker) SuspendListeners() (err error) {
-	for _, l := range b.sockets() {
-		err = errors.Join(err, l.Suspend())
+	b.listening.turn.Lock()
+	if b.divertBalancers(); !b.closing.Load() {
+		err = b.stopListeners()
 	}
+	b.listening.turn.Unlock()
 	b.config.Logger.Warn().Msg("listeners are suspended: no new connections are accepted")
 	return err
 }
 
 // ResumeListeners undoes SuspendListeners.
 func (b *Broker) ResumeListeners(ctx context.Context) (err error) {
+	b.listening.turn.Lock()
+	defer b.listening.turn.Unlock()
+	if b.closing.Load() {
+		return nil
+	}
+	b.listening.lingering.Store(false)
+	b.registry.Balancers.Diverted.Store(false)
 	for _, l := range b.sockets() {
 		err = errors.Join(err, l.Resume(ctx))
 	}

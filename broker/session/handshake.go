@@ -74,6 +74,10 @@ func (r *reader) protocolHeader() error {
 		}
 		return errOver
 	}
+	if string(r.in.bytes()) == HealthCheck && r.env.Registry.Balancers.NoteCheck() {
+		_, _ = r.conn.Write([]byte(NoMoreClients)) // on error the balancer asks again
+		return errOver
+	}
 	r.in.skip(protocol.ProtocolHeaderSize)
 	return nil
 }

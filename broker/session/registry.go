@@ -19,6 +19,7 @@ type Registry struct {
 	Node         string // the node's name
 	Board        *stats.Board
 	Rates        limits.Rates // of users, vhosts and queues
+	Balancers    Balancers
 
 	mu       sync.Mutex
 	arriving map[*Session]struct{} // not open yet

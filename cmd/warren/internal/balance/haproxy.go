@@ -54,12 +54,14 @@ frontend health
     monitor fail if alone
 `
 
-// greeting is a health check that sends the AMQP protocol header, as clients do.
+// greeting is a health check that sends the AMQP protocol header, as clients do, and a heartbeat: see session.HealthCheck.
 const greeting = `    # A node that hangs accepts connections, and says nothing: so it is greeted as clients do.
     option tcp-check
     tcp-check connect
-    tcp-check send-binary 414d515000000901
-    tcp-check expect binary 010000
+    tcp-check send-binary 414d51500000090108000000000000ce
+    tcp-check expect rbinary ^0[18]0000
+    # A node that is drained or stops answers with a heartbeat: it gets no new clients, and ends its sessions itself.
+    tcp-check expect error-status L7OKC rbinary ^01
 `
 
 // balancing gives a connection to the node that has the fewest, of a few random ones. With leastconn, HAProxy waits for a second before it
