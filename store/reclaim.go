@@ -102,10 +102,16 @@ func (r *reclaimer) request() {
 // MakeRoom reports whether the disk has space for a copy of a few megabytes whose original only a compaction will free. If space is short,
 // it first compacts, and waits for that.
 func (s *Store) MakeRoom() bool {
-	if free := s.free(); free < 2*s.reclaimer.room && s.Stuck() == nil && s.mayCompact(free) {
+	if s.ShortOfRoom() {
 		s.checkMaintenance(s.compact())
 	}
 	return s.free() >= s.reclaimer.room
+}
+
+// ShortOfRoom reports whether MakeRoom would compact. It does not block.
+func (s *Store) ShortOfRoom() bool {
+	free := s.free()
+	return free < 2*s.reclaimer.room && s.Stuck() == nil && s.mayCompact(free)
 }
 
 // Spare returns the free bytes of the disk beyond the store's own reserve. It does not block.

@@ -241,12 +241,27 @@ func (a *applier) compact(index uint64) {
 	a.pack(index, a.entries)
 }
 
-// pack does one round, and queues the next after the waiting tasks. It ends early if the disk has no space for the copies.
+// pack begins a round. If the store must first make room, the group goes on serving meanwhile.
 func (a *applier) pack(index uint64, in *entries.Store) {
+	h := a.member.host
+	if !a.hasToPack() || !h.Store.ShortOfRoom() {
+		a.packRound(index, in)
+		return
+	}
+	h.running.Go(func() {
+		h.Store.MakeRoom()
+		a.do(func() { a.packRound(index, in) })
+	})
+}
+
+func (a *applier) hasToPack() bool { return len(a.sparse) > 0 && !a.ending && !a.installing }
+
+// packRound does one round, and queues the next after the waiting tasks. It ends early if the disk has no space for the copies.
+func (a *applier) packRound(index uint64, in *entries.Store) {
 	if a.entries != in {
 		return
 	}
-	if len(a.sparse) == 0 || a.ending || a.installing || !a.member.host.Store.MakeRoom() {
+	if !a.hasToPack() || a.member.host.Store.Spare() == 0 {
 		a.segments.Join(index)
 		a.deadLeft = min(a.segments.Dead(), max(a.deadSeen, 0))
 		a.bare = a.short && len(a.sparse) == 0

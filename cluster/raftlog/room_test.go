@@ -16,7 +16,15 @@ import (
 // smallDisk has as many bytes free as it is told.
 type smallDisk struct {
 	vfs.FS
-	free atomic.Uint64
+	free   atomic.Uint64
+	tables atomic.Pointer[chan struct{}] // if set, new tables wait until it is closed
+}
+
+func (d *smallDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if tables := d.tables.Load(); tables != nil && strings.HasSuffix(name, ".sst") {
+		<-*tables
+	}
+	return d.FS.Create(name, category)
 }
 
 func (d *smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
@@ -183,6 +191,30 @@ func TestWhatDiesDuringASnapshotIsFreed(t *testing.T) {
 		synctest.Wait()
 		if _, held, live := n.account(1); held > 10_000 {
 			t.Errorf("%d bytes are held, and %d of them live", held, live)
+		}
+	})
+}
+
+// TestAGroupServesWhileRoomIsMade: consumers are what empties a full disk, and a compaction may take long.
+func TestAGroupServesWhileRoomIsMade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, h, disk := fillHalves(t, 30<<20, Options{})
+		defer n.stop()
+		synctest.Wait()
+		tables := make(chan struct{})
+		disk.tables.Store(&tables)
+		on(t, h.log, h.log.(*member).applier.freeSpace)
+		synctest.Wait()
+		must(t, h.log.Propose(oplog.Batch{From: oplog.Origin{Session: 2, Seq: 1}, Data: []byte("an ack")}))
+		if synctest.Wait(); len(h.applied) == 0 {
+			t.Error("an entry waits for the compaction")
+		}
+		if held := n.host.HeldBytes(); held < halvesBytes {
+			t.Errorf("%d bytes are held: packing has not waited for the compaction", held)
+		}
+		close(tables)
+		if synctest.Wait(); n.host.HeldBytes() > halvesBytes*5/8 {
+			t.Errorf("%d of %d bytes are held, and half of them live", n.host.HeldBytes(), halvesBytes)
 		}
 	})
 }
