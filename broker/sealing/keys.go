@@ -219,6 +219,16 @@ func (k *Keys) ClosedVHosts() (vhosts []string) {
 	return vhosts
 }
 
+// OwnMaster returns the name of the master key that this node wraps with; "" if it has none, or a key service holds it.
+func (k *Keys) OwnMaster() string {
+	if k != nil {
+		if m, own := k.Service.(*Master); own {
+			return m.first().name
+		}
+	}
+	return ""
+}
+
 // Refused returns how many messages were not delivered because they failed authentication (ErrChanged).
 func (k *Keys) Refused() uint64 {
 	if k == nil {

@@ -85,12 +85,14 @@ func parseMaster(text []byte) (keys []masterKey, err error) {
 	return keys, nil
 }
 
+func (m *Master) first() masterKey { return (*m.keys.Load())[0] }
+
 // Name implements Service.
 func (m *Master) Name() string { return m.name }
 
 // Newest implements Service.
 func (m *Master) Newest(context.Context, string) (string, error) {
-	return (*m.keys.Load())[0].name, nil
+	return m.first().name, nil
 }
 
 // Lasts implements Service: the master key is in this process.
@@ -101,7 +103,7 @@ func (m *Master) Delete(context.Context, string) error { return nil }
 
 // Wrap implements Service.
 func (m *Master) Wrap(_ context.Context, vhost, _ string, key []byte) (wrapped, by string, err error) {
-	master := (*m.keys.Load())[0]
+	master := m.first()
 	nonce := make([]byte, master.aead.NonceSize())
 	rand.Read(nonce)
 	return base64.StdEncoding.EncodeToString(master.aead.Seal(nonce, nonce, key, []byte(vhost))), master.name, nil

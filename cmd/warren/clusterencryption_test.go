@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -178,5 +179,26 @@ func answered(t *testing.T, asks, answers *amqp.Channel) {
 	}
 	if reply := <-replies; string(reply.Body) != secretBody || reply.MessageId != secretID {
 		t.Errorf("the reply is %+v", reply)
+	}
+}
+
+// TestTheDoctorSeesAHalfChangedMasterKey: the old key is needed until every node has the new one first.
+func TestTheDoctorSeesAHalfChangedMasterKey(t *testing.T) {
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3), enter: map[int][]string{}}
+	c.hold(3)
+	key := newKey(t, 1, 2)
+	for i := range c.nodes {
+		c.enter[i] = []string{"env", "WARREN_ENCRYPTION_KEY_FILE=" + key}
+	}
+	c.start()
+	if err := os.Rename(newKey(t, 2, 1), key); err != nil {
+		t.Fatal(err)
+	}
+	for i, together := range []string{" on n2, n3", " on n1, n2", ""} {
+		administer(t, filepath.Join(c.dir, fmt.Sprint("n", i+1)), "rotate_logs")
+		said, _ := c.ctl(0, "doctor")
+		if warns := strings.Contains(said, "different first master keys"); warns != (together != "") || !strings.Contains(said, together) {
+			t.Errorf("with the new key first on %d of 3 nodes: %s", i+1, said)
+		}
 	}
 }

@@ -29,6 +29,7 @@ type condition struct {
 	Damage   []string         `json:"damage"`
 	Refusing []uint64         `json:"refusing,omitempty"` // groups that it cannot lead, because its copies are damaged
 	StallMs  int64            `json:"stall_ms,omitempty"` // how long its disk has completed no write
+	Master   string           `json:"master,omitempty"`   // the name of the master key that it wraps with
 	Closed   []string         `json:"closed,omitempty"`   // encrypted vhosts that it cannot open, and why
 	Unfit    []string         `json:"unfit,omitempty"`    // open ones that the current master key could not reopen, and why
 	Closing  []string         `json:"closing,omitempty"`  // open ones whose key service fails, and when they will be closed
@@ -84,7 +85,7 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 	if err := s.Authority.Outage(); err != nil {
 		c.Logins = cluster.OneLine(err)
 	}
-	c.Forged = s.Keys.Refused()
+	c.Forged, c.Master = s.Keys.Refused(), s.Keys.OwnMaster()
 	c.Held, c.StallMs = s.held(), s.Stalled().Milliseconds()
 	c.TimeMs = time.Now().UnixMilli()
 	return c, nil

@@ -54,7 +54,7 @@ func (q *request) examine() (*api.Answer, error) {
 	s := q.API
 	all := s.conditions(q.Context())
 	list := []complaint{}
-	versions := map[string][]string{}
+	versions, masters := nodesByValue{}, nodesByValue{}
 	nodes := s.Nodes.Nodes()
 	for _, n := range nodes {
 		c := all[n.ID]
@@ -70,15 +70,13 @@ func (q *request) examine() (*api.Answer, error) {
 		if c != nil && c.answers {
 			versions[c.Version] = append(versions[c.Version], n.Name)
 		}
-	}
-	if len(versions) > 1 {
-		var words []string
-		for version, nodes := range versions {
-			words = append(words, version+" on "+strings.Join(nodes, ", "))
+		if c != nil && c.Master != "" {
+			masters[c.Master] = append(masters[c.Master], n.Name)
 		}
-		slices.Sort(words)
-		list = append(list, complaint{isWarning, "", "the nodes have different versions: " + strings.Join(words, "; "), "bring all of them to the newest, one after another"})
 	}
+	list = append(list, versions.disagreement("the nodes have different versions", "bring all of them to the newest, one after another")...)
+	list = append(list, masters.disagreement("the nodes have different first master keys, and each wraps the keys of vhosts with its own",
+		"delete no master key yet: put the same one first on every node, and run rabbitmqctl rotate_logs on each")...)
 	names, queues := s.Names(), s.queuesOfGroups()
 	groups := s.groupViews(q.Context())
 	for _, g := range groups {
@@ -96,6 +94,18 @@ func (q *request) examine() (*api.Answer, error) {
 		status = list[0].Severity
 	}
 	return api.OK(api.Object{"status": status, "nodes": len(s.Nodes.Nodes()), "groups": len(groups), "findings": list})
+}
+
+// nodesByValue holds the names of nodes, by their value of something that should be the same on all.
+type nodesByValue map[string][]string
+
+// disagreement reports which node has which value, if there are several.
+func (v nodesByValue) disagreement(what, do string) []complaint {
+	if len(v) < 2 {
+		return nil
+	}
+	words := api.Each(slices.Sorted(maps.Keys(v)), func(value string) string { return value + " on " + strings.Join(v[value], ", ") })
+	return []complaint{{isWarning, "", what + ": " + strings.Join(words, "; "), do}}
 }
 
 // fullQuotas reports the quotas that are exhausted, or nearly so. Quotas are cluster-wide, so every node has the same figures.
