@@ -69,7 +69,7 @@ func Revive(m *message.Message) {
 	}
 }
 
-// move proposes a job's message to its new queues. If none of them is left, or only an exchange's history queue, the message goes back to its queue.
+// move proposes a job's message to its new queues. If none of them is left, or only hidden ones that may lead nowhere, it goes back to its queue.
 func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Message, l *fetched) letter {
 	route, vhost := &routing.Route{}, from.VHost
 	for _, id := range l.To.Queues {
@@ -87,14 +87,6 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		}
 		route.Groups[at].Queues = append(route.Groups[at].Queues, id)
 	}
-	if onlyHistories(c, route) {
-		return letter{back: true}
-	}
-	p, err := f.pairs.Of(vhost)
-	if err != nil { // sealing.Keys.Watch logs it
-		return letter{refused: true, keep: true}
-	}
-	m.Sealer = p.Sealer
 	if l.To.Home {
 		Revive(m)
 	}
@@ -105,6 +97,14 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		m.RoutingKey = []byte(check.Shortened(l.To.Key))
 		m.Flags, m.Hidden = m.Flags&^message.FlagHidden|message.FlagRekeyed, nil // jobs exist only from format.V3 on
 	}
+	if !arrives(c, route, m) {
+		return letter{back: true}
+	}
+	p, err := f.pairs.Of(vhost)
+	if err != nil { // sealing.Keys.Watch logs it
+		return letter{refused: true, keep: true}
+	}
+	m.Sealer = p.Sealer
 	m.Flags &^= message.FlagProducer | message.FlagLetter | message.FlagRedelivered
 	m.Deliveries, m.Acquired = 0, 0
 	return f.gather(route, m, from, l.Number, letter{keep: true})

@@ -15,9 +15,10 @@ import (
 // inherited is the flags that a dead letter keeps from the message: all those that still match its properties.
 const inherited = message.FlagPersistent | message.FlagHighest | message.FlagDedup | message.FlagFilter | message.FlagRekeyed
 
-// publish rewrites a dead letter, routes it, and gathers it for every group on its route.
+// publish rewrites a dead letter, routes it, and gathers it for every group on its route. The letters of a deleted queue need not arrive:
+// if no target accepts them, they would be retried for ever.
 func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
-	sent := letter{keep: mustArrive(from)}
+	sent := letter{keep: from.Config.AtLeastOnce && !from.Ended}
 	var m message.Message
 	if opened, waits := f.open(from, l, &m); !opened {
 		return letter{refused: waits, keep: waits}
@@ -59,6 +60,9 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 		copied.Flags |= m.Flags & (message.FlagHidden | message.FlagManyHidden)
 		copied.Hidden = m.Hidden
 	}
+	if sent.keep && !arrives(c, route, &copied) {
+		return letter{refused: true, keep: true}
+	}
 	return f.gather(route, &copied, from, l.Number, sent)
 }
 
@@ -83,28 +87,14 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 	}
 	want.Through = true
 	if through, cut := withoutCycles(c, routing.Find(v, x, want), deaths); cut {
-		route = through
-	}
-	if mustArrive(from) && (onlyHistories(c, route) || routing.ReachesNoQueue(v, x, *want)) {
-		return &routing.Route{}
+		return through
 	}
 	return route
 }
 
-// mustArrive reports whether a queue keeps its dead letters until a target has them. A deleted queue does not: if no target accepts them,
-// they would be retried for ever.
-func mustArrive(from *queue.Origin) bool { return from.Config.AtLeastOnce && !from.Ended }
-
-// onlyHistories reports whether a route has no queues but those of recent-history exchanges, which pass nothing on.
-func onlyHistories(c *topology.Catalog, route *routing.Route) bool {
-	for _, g := range route.Groups {
-		for _, id := range g.Queues {
-			if q := c.QueueByID(uint64(id)); q != nil && (!q.Hidden() || q.Config.Type == queue.Relay) {
-				return false
-			}
-		}
-	}
-	return true
+// arrives is routing.Route.Arrives for a message as it is sent.
+func arrives(c *topology.Catalog, route *routing.Route, m *message.Message) bool {
+	return !route.Empty() && (!route.Held || route.Arrives(c, routable(m)))
 }
 
 // seedOf has a random exchange choose the same queue whenever a letter is sent: only that queue can recognise a copy. The odd factor keeps

@@ -33,9 +33,16 @@ func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.
 
 // find routes a message unchanged. released names the exchange that must not hold it again.
 func find(v *topology.VHost, x *topology.Exchange, m *message.Message, released string, seed uint64) *routing.Route {
-	want := routing.NewMessage(string(m.RoutingKey), m.Props)
-	want.More, want.Released, want.Seed = MoreKeys(m), released, seed
+	want := routable(m)
+	want.Released, want.Seed = released, seed
 	return routing.Find(v, x, want)
+}
+
+// routable returns the part of a stored message that routing uses.
+func routable(m *message.Message) *routing.Message {
+	want := routing.NewMessage(string(m.RoutingKey), m.Props)
+	want.More = MoreKeys(m)
+	return want
 }
 
 // negateDelay returns the properties with their x-delay negated.

@@ -106,12 +106,15 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 	want.Through = true // a deduplicating exchange would drop messages that have passed it before
 	route := routing.Find(v, x, want)
 	to.Queues = queuesOf(route)
+	if !route.Arrives(r.catalog, want) || slices.Contains(to.Queues, r.from.ID) {
+		return false
+	}
 	if route.Delays {
-		want.Due = true
+		want.Due, want.Undecided = true, true
 		route = routing.Find(v, x, want)
 		r.behind = route.Paced
 	}
-	return !route.Unroutable && !slices.Contains(queuesOf(route), r.from.ID)
+	return !slices.Contains(queuesOf(route), r.from.ID)
 }
 
 // moreKeys returns the CC and BCC keys by which a message is routed to its target. A routing key that the job sets replaces them.

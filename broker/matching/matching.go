@@ -54,7 +54,7 @@ type Message struct {
 	Headers    protocol.RawTable
 	Properties protocol.Properties
 	Seed       uint64 // random exchanges make the same choice for the same seed; 0: none
-	Undecided  bool   // random exchanges select all their bindings: the choice is made later, possibly on another node
+	Undecided  bool   // random exchanges select all that they could: the choice is made later, possibly on another node
 }
 
 // Index is the bindings of one exchange.

@@ -30,7 +30,11 @@ func (x *random) Match(m *Message, visit func(*Target)) {
 		return
 	}
 	if m.Undecided {
-		x.all.each(visit)
+		x.all.each(func(t *Target) {
+			if !x.local || !t.Exchange { // an exchange is local to no node
+				visit(t)
+			}
+		})
 		return
 	}
 	if m.Seed != 0 {

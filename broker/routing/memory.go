@@ -32,7 +32,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 		if w.m.Through || w.wouldLoop(x) {
 			return false
 		}
-		if bindsQueue(x) || !ReachesNoQueue(w.v, x, *w.m) {
+		if bindsQueue(x) || leadsToQueue(w.v, x, *w.m) {
 			w.route.Unroutable = false
 		} else if w.leadsNowhere(x) { // its key would have a second attempt dropped
 			return true
@@ -58,12 +58,6 @@ func bindsQueue(x *topology.Exchange) bool {
 		}
 	}
 	return false
-}
-
-// ReachesNoQueue reports whether a message would get no further than the hidden queues of exchanges.
-func ReachesNoQueue(v *topology.VHost, x *topology.Exchange, m Message) bool {
-	m.Through, m.Due, m.Undecided = true, true, true
-	return Find(v, x, &m).Unroutable
 }
 
 // leadsNowhere reports whether not even a hidden queue could get the message from a deduplicating exchange, or from its alternate exchange.

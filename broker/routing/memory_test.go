@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/topology"
@@ -73,5 +74,49 @@ func TestAMessageForHiddenQueuesOnlyIsUnroutable(t *testing.T) {
 		if r := w.route("once", headers, "k"); r.Empty() || r.Unroutable {
 			t.Errorf("%s with a queue: %+v", behind, r)
 		}
+	}
+}
+
+// TestAHeldMessageArrivesIfEveryChoiceLeadsToAQueue, also by way of a cycle.
+func TestAHeldMessageArrivesIfEveryChoiceLeadsToAQueue(t *testing.T) {
+	for bindings, arrives := range map[string]bool{
+		"random-q":                          true,
+		"random-q random-a":                 false,
+		"random-q random-a a-q":             true,
+		"random-q random-a a-random":        false,
+		"random-q random-a once-b b-q":      true,
+		"random-a random-b a-b b-a a-c c-q": true,
+		"random-local local-a a-q":          false,
+		"random-local local-a local-q":      true,
+	} {
+		w := behindDeduplication(t, "once-random "+bindings)
+		if r := w.route("once", nil, "k"); r.Unroutable == arrives {
+			t.Errorf("%s: %+v", bindings, r)
+		}
+	}
+}
+
+// behindDeduplication makes a world with bindings that are written as source-destination.
+func behindDeduplication(t testing.TB, bindings string) *world {
+	w := newWorld(t)
+	w.queue("q")
+	for name, kind := range map[string]string{
+		"once": "x-message-deduplication", "random": "x-random", "local": "x-local-random", "a": "fanout", "b": "fanout", "c": "fanout",
+	} {
+		d := topology.ExchangeDeclaration{VHost: "/", Name: name, Type: kind, Arguments: protocol.Table{{Key: "x-cache-size", Value: int32(1)}}.Raw()}
+		w.must(w.editor.DeclareExchange(t.Context(), d, topology.Unlimited("anybody"), nil))
+	}
+	for b := range strings.FieldsSeq(bindings) {
+		from, to, _ := strings.Cut(b, "-")
+		w.bind(from, to, "", to != "q")
+	}
+	return w
+}
+
+func BenchmarkLookingAhead(b *testing.B) {
+	v := behindDeduplication(b, "once-a a-q").vhost()
+	x, m := v.Exchange("once"), &Message{}
+	for b.Loop() {
+		Find(v, x, m)
 	}
 }

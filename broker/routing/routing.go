@@ -25,7 +25,7 @@ type Route struct {
 	Held bool
 	// Delays means that one of these exchanges holds the message back for its x-delay.
 	Delays bool
-	// Unroutable means that no queue receives the message now, except possibly hidden queues of exchanges.
+	// Unroutable means that no queue receives the message now, except possibly hidden queues, and none is sure to from a deduplicating exchange.
 	Unroutable bool
 	// Paced are the route's queues whose policies set limits; see topology.Queue.Paced.
 	Paced []*topology.Queue
@@ -97,10 +97,7 @@ func Find(v *topology.VHost, x *topology.Exchange, m *Message) *Route {
 		w.pending = w.pending[:len(w.pending)-1]
 		w.visit(next)
 	}
-	if w.queues != nil && len(w.queues) <= reusedMax {
-		clear(w.queues)
-		queueSets.Put(w.queues)
-	}
+	w.end()
 	return w.route
 }
 
@@ -116,11 +113,22 @@ type walk struct {
 	queues  map[uint64]struct{} // queues on the route, once there are too many to scan
 }
 
-// visit adds the targets that one exchange selects or, if there are none, its alternate exchange.
-func (w *walk) visit(x *topology.Exchange) {
-	if w.visited(x) {
-		return
+// end returns what the walk has borrowed.
+func (w *walk) end() {
+	if w.queues != nil && len(w.queues) <= reusedMax {
+		clear(w.queues)
+		queueSets.Put(w.queues)
 	}
+}
+
+func (w *walk) visit(x *topology.Exchange) {
+	if !w.visited(x) {
+		w.hop(x)
+	}
+}
+
+// hop adds the targets that one exchange selects or, if there are none, its alternate exchange.
+func (w *walk) hop(x *topology.Exchange) {
 	w.found = false
 	w.route.AnyKey = w.route.AnyKey && x.Type == "fanout"
 	if x.Memory != nil && x.Name != w.m.Released && w.hold(x) {
