@@ -30,9 +30,13 @@ const roomTime = time.Minute
 // diskSpare is how much disk space must stay free while defragmentation keeps two copies of the member's file.
 const diskSpare = 256 << 20
 
+// historyStep is by how many bytes the data grow in one step. Every key in the history stays in etcd's index, which is in memory, so only one
+// or two steps are kept. A compaction goes through all data, so a step is at least a quarter of them.
+const historyStep = 16 << 20
+
 // Fractions of the quota.
 const (
-	historyMost = 1.0 / 8  // by how much the data may grow between two compactions
+	historyMost = 1.0 / 8  // by how much the data may grow in one step
 	fileMost    = 3.0 / 4  // a larger file is defragmented; below the doctor's warning threshold
 	gainLeast   = 1.0 / 16 // but only if that frees this much: it blocks the member
 )
@@ -44,8 +48,9 @@ type quotaKeeper struct {
 	disk   func() (vfs.DiskUsage, error) // of the disk with the member's file
 	logger zerolog.Logger
 
-	revision int64   // at the last check: healthy watches have reached it
-	least    float64 // minimum of bytes in use since the last compaction
+	revision  int64   // at the last check: healthy watches have reached it
+	stepBegan int64   // the revision at which the current step began; 0: before the member started
+	least     float64 // minimum of bytes in use during this step
 }
 
 // keep calls maintain periodically, until ctx ends.
@@ -92,20 +97,28 @@ func (r *quotaKeeper) sizes() (file, used float64) {
 	return float64(b.Size()), float64(b.SizeInUse())
 }
 
-// compact drops the history up to the last check, on all members, if it may be large or space is short.
+// compact drops history, on all members: up to the last check if it may be very large or space is short, else all but the last step.
 func (r *quotaKeeper) compact(ctx context.Context) error {
 	upTo := r.revision
 	r.revision = r.server.KV().Rev()
 	_, used := r.sizes()
 	r.least = min(r.least, used)
-	if upTo == 0 || used-r.least < historyMost*r.quota && used < fileMost*r.quota && len(r.alarms()) == 0 {
+	switch grown := used - r.least; {
+	case upTo == 0:
+		return nil
+	case grown >= historyMost*r.quota || used >= fileMost*r.quota || len(r.alarms()) > 0:
+	case grown >= max(historyStep, r.least/4):
+		upTo = r.stepBegan
+	default:
 		return nil
 	}
-	_, err := r.server.Compact(ctx, &etcdserverpb.CompactionRequest{Revision: upTo, Physical: true})
-	if err != nil && !errors.Is(err, mvcc.ErrCompacted) { // another member was faster, or nothing has changed
-		return err
+	if upTo > 0 {
+		_, err := r.server.Compact(ctx, &etcdserverpb.CompactionRequest{Revision: upTo, Physical: true})
+		if err != nil && !errors.Is(err, mvcc.ErrCompacted) { // another member was faster, or nothing has changed
+			return err
+		}
 	}
-	r.least = math.Inf(1)
+	r.least, r.stepBegan = math.Inf(1), r.revision
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -66,6 +67,32 @@ func TestHistoryDoesNotFillAMember(t *testing.T) {
 		a.commit(meta.Txn{Ops: []meta.Op{put(fmt.Sprint(i), largeValue), remove(fmt.Sprint(i - 10))}})
 		if i%5 == 0 {
 			look()
+		}
+	}
+}
+
+// TestHistoryStaysSmallFarBelowTheQuota: each deleted key in it takes memory. The newest part stays, for watches that lag.
+func TestHistoryStaysSmallFarBelowTheQuota(t *testing.T) {
+	s := newServer(t)
+	a := s.open(Options{Timeout: time.Minute})
+	r := s.room(1 << 40)
+	r.quota = 8 << 30
+	kept := func(revision int64) bool {
+		_, err := r.server.KV().Range(t.Context(), []byte("any"), nil, mvcc.RangeOptions{Rev: revision})
+		return !errors.Is(err, mvcc.ErrCompacted)
+	}
+	var revisions []int64
+	for mib := range 72 {
+		revisions = append(revisions, a.commit(meta.Txn{Ops: []meta.Op{put(fmt.Sprint(mib), strings.Repeat("x", 1<<20)), remove(fmt.Sprint(mib - 1))}}))
+		r.server.Backend().ForceCommit()
+		if err := r.maintain(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if !kept(revisions[max(0, mib-8)]) {
+			t.Fatalf("of %d MiB of history, less than 8 are left", mib)
+		}
+		if mib >= 48 && kept(revisions[mib-48]) {
+			t.Fatalf("of %d MiB of history, 48 are left", mib)
 		}
 	}
 }
