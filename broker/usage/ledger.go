@@ -32,10 +32,10 @@ type Ledger struct {
 	arrived  chan struct{} // closed when revision rises
 }
 
-const (
-	section    = "usage/"
-	hourFormat = "2006-01-02T15"
-)
+// Section is what the keys of a Ledger begin with.
+const Section = "usage/"
+
+const hourFormat = "2006-01-02T15"
 
 // partAccounts is the most accounts in a part: even with the longest names it fits into one etcd request.
 const partAccounts = 1000
@@ -67,7 +67,7 @@ func (l *Ledger) follow(e meta.Event) {
 func (l *Ledger) take(pairs []meta.KV) {
 	for _, kv := range pairs {
 		switch {
-		case !strings.HasPrefix(kv.Key, section):
+		case !strings.HasPrefix(kv.Key, Section):
 		case kv.Value == nil:
 			delete(l.parts, kv.Key)
 		default:
@@ -79,12 +79,12 @@ func (l *Ledger) take(pairs []meta.KV) {
 func beginOf(hour int64) time.Time { return time.UnixMilli(hour * queue.HourMs).UTC() }
 
 func keyOf(hour int64, group uint64, part int) string {
-	return fmt.Sprintf("%s%s/%d/%d", section, beginOf(hour).Format(hourFormat), group, part)
+	return fmt.Sprintf("%s%s/%d/%d", Section, beginOf(hour).Format(hourFormat), group, part)
 }
 
 // split is the inverse of keyOf.
 func split(key string) (hour int64, group uint64, ok bool) {
-	fields := strings.Split(strings.TrimPrefix(key, section), "/")
+	fields := strings.Split(strings.TrimPrefix(key, Section), "/")
 	begin, err := time.Parse(hourFormat, fields[0])
 	if err != nil || len(fields) != 3 {
 		return 0, 0, false

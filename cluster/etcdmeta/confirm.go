@@ -23,7 +23,7 @@ var (
 // confirmLeast is how long other members have to answer, in addition to the time that reading takes.
 const confirmLeast = 2 * time.Second
 
-// reading is a hash of one member's pairs under the prefix at some revision. member is 0 if it did not answer.
+// reading is a hash of one member's answer for a page. member is 0 if it did not answer.
 type reading struct {
 	member uint64
 	sum    [sha256.Size]byte
@@ -36,38 +36,56 @@ func readingOf(r *clientv3.GetResponse) reading {
 		_, _ = h.Write(kv.Key)
 		_, _ = h.Write(kv.Value)
 	}
+	_, _ = fmt.Fprint(h, r.More)
 	return reading{r.Header.MemberId, [sha256.Size]byte(h.Sum(nil))}
 }
 
-// confirm compares a read with the other members. It succeeds if one agrees, or if none answers. took is the duration of the first read.
-func (s *Store) confirm(ctx context.Context, read *clientv3.GetResponse, took time.Duration) error {
+// confirm compares each page with the other members. It succeeds if one agrees, or as soon as none answers in time.
+func (s *Store) confirm(ctx context.Context, pages []page) error {
 	if s.Members == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmLeast+3*took)
+	within := confirmLeast
+	for i := range pages {
+		within += 3 * pages[i].took
+	}
+	listing, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	all := s.Members(ctx)
+	all := s.Members(listing)
 	if len(all.Endpoints) < 2 {
 		return nil
 	}
+	for i := range pages {
+		if late, err := pages[i].compare(ctx, all, within); late || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compare repeats the read at all members. late means that the time has run out.
+func (p *page) compare(ctx context.Context, all clientv3.Config, within time.Duration) (late bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
 	answers := make(chan reading, len(all.Endpoints))
 	for _, url := range all.Endpoints {
 		one := all
 		one.Endpoints, one.Context = []string{url}, ctx
-		go func() { answers <- s.readAt(ctx, one, read) }()
+		go func() { answers <- p.readAt(ctx, one) }()
 	}
-	return compareReadings(readingOf(read), len(all.Endpoints), answers)
+	err = compareReadings(readingOf(p.answer), len(all.Endpoints), answers)
+	return ctx.Err() != nil, err
 }
 
 // readAt repeats a read at one member. One of another cluster, which has taken over the address, counts as not answering.
-func (s *Store) readAt(ctx context.Context, member clientv3.Config, read *clientv3.GetResponse) reading {
+func (p *page) readAt(ctx context.Context, member clientv3.Config) reading {
 	client, err := Dial(member)
 	if err != nil {
 		return reading{}
 	}
 	defer func() { _ = client.Close() }()
-	response, err := client.Get(ctx, s.Prefix, clientv3.WithPrefix(), clientv3.WithRev(read.Header.Revision))
-	if err != nil || response.Header.ClusterId != read.Header.ClusterId {
+	response, err := p.get(ctx, client)
+	if err != nil || response.Header.ClusterId != p.answer.Header.ClusterId {
 		return reading{}
 	}
 	return readingOf(response)

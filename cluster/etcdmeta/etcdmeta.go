@@ -32,6 +32,8 @@ type Options struct {
 	Client *clientv3.Client
 	// Prefix is what all keys begin with, such as "/warren/". Two clusters in one etcd need different prefixes.
 	Prefix string
+	// Bulky is what the keys of large values begin with, after Prefix: see pages.go. Empty: there are none.
+	Bulky string
 	// TTL is how long ephemeral pairs outlive a node that stops renewing its lease. Default 15 s.
 	TTL time.Duration
 	// NodesExpire reports whether all nodes expire each other's leases: see expire.go. If not, or if it is nil, etcd expires this node's.
@@ -204,10 +206,10 @@ func (s *Store) Close() error {
 func (s *Store) fill(ctx context.Context, within time.Duration) error {
 	reading, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	seen, began := s.mirror.seen(), time.Now()
-	response, err := s.Client.Get(reading, s.Prefix, clientv3.WithPrefix())
+	seen := s.mirror.seen()
+	pages, err := s.readPages(reading)
 	if err == nil {
-		err = s.checkRevision(response.Header.Revision, seen)
+		err = s.checkRevision(pages[0].revision, seen)
 	}
 	if err == nil {
 		err = s.CheckWitness(ctx)
@@ -215,18 +217,20 @@ func (s *Store) fill(ctx context.Context, within time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("reading the metadata: %w", unavailable(err))
 	}
-	pairs := make(map[string]meta.KV, len(response.Kvs))
-	for _, kv := range response.Kvs {
-		name := strings.TrimPrefix(string(kv.Key), s.Prefix)
-		pairs[name] = meta.KV{Key: name, Value: value(kv.Value), Revision: kv.ModRevision, Life: kv.Lease, Created: kv.CreateRevision}
+	pairs := make(map[string]meta.KV, len(pages[0].answer.Kvs))
+	for i := range pages {
+		for _, kv := range pages[i].answer.Kvs {
+			name := strings.TrimPrefix(string(kv.Key), s.Prefix)
+			pairs[name] = meta.KV{Key: name, Value: value(kv.Value), Revision: kv.ModRevision, Life: kv.Lease, Created: kv.CreateRevision}
+		}
 	}
 	if seen == 0 || s.mirror.loses(pairs) {
-		if err := s.confirm(ctx, response, time.Since(began)); err != nil {
+		if err := s.confirm(ctx, pages); err != nil {
 			return err
 		}
 	}
-	s.mirror.replace(pairs, response.Header.Revision)
-	s.watched.Store(response.Header.RaftTerm)
+	s.mirror.replace(pairs, pages[0].revision)
+	s.watched.Store(pages[0].answer.Header.RaftTerm)
 	return nil
 }
 

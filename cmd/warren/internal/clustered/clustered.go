@@ -22,6 +22,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/usage"
 	"github.com/warrenmq/warren/cluster/detour"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
@@ -237,6 +238,9 @@ func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Stor
 	o := etcdmeta.Options{
 		Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.setBack, Witness: n.witness.Load, Members: n.etcdMembers,
 		NodesExpire: n.nodesExpire, Logger: n.Logger,
+	}
+	if part != membersPart {
+		o.Bulky = usage.Section
 	}
 	if n.Embed != nil {
 		o.Embedded, o.MaxOps, o.MaxBytes = true, etcdmeta.EmbeddedMaxOps, etcdmeta.EmbeddedMaxBytes
