@@ -10,22 +10,33 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 )
 
-// ResidentMemory returns the bytes of memory the process holds.
+// ResidentMemory returns the bytes of memory the process holds. Mapped files count only up to the size of the program: an embedded etcd
+// maps all of its file, also the unused part, and the system takes those pages back only when it is short of memory.
 func ResidentMemory() (uint64, error) {
 	data, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
 		return 0, err
 	}
-	fields := bytes.Fields(data)
-	if len(fields) < 2 {
+	var virtual, resident, files uint64 // pages
+	if _, err := fmt.Sscan(string(data), &virtual, &resident, &files); err != nil {
 		return 0, fmt.Errorf("unexpected content of /proc/self/statm: %q", data)
 	}
-	pages, err := strconv.ParseUint(string(fields[1]), 10, 64)
-	return pages * uint64(os.Getpagesize()), err
+	page := uint64(os.Getpagesize())
+	return (resident-files)*page + min(files*page, programBytes()), nil
 }
+
+// programBytes returns the size of the executable; no limit if it is unknown.
+var programBytes = sync.OnceValue(func() uint64 {
+	info, err := os.Stat("/proc/self/exe")
+	if err != nil {
+		return math.MaxUint64
+	}
+	return uint64(info.Size())
+})
 
 // TotalMemory returns the memory of the machine, or the lowest limit of the process's cgroup and its ancestors if that is less. A 32-bit
 // program counts at most 2 GiB: with more, it would run out of address space before the alarm was raised.
