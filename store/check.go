@@ -31,9 +31,14 @@ func beforeOpen(fs vfs.FS, dir string, known manifestState) (promised syncPoint,
 
 // checkTables rejects a directory that lacks one of its tables. Pebble would not open it either, but would not report it as damaged.
 func checkTables(fs vfs.FS, dir string, known manifestState) error {
-	wrong, err := wrongSizes(fs, dir, known.tables)
-	if err != nil || len(wrong) == 0 {
-		return err
+	wrong := wrongSizes(fs, dir, known.tables)
+	if len(wrong) == 0 {
+		return nil
+	}
+	for _, err := range wrong {
+		if !errors.Is(err, ErrDamaged) { // it may pass
+			return err
+		}
 	}
 	first := slices.Sorted(maps.Keys(wrong))[0]
 	return fmt.Errorf("%w (tables that are not whole: %d of %d); %s", wrong[first], len(wrong), len(known.tables), recoveryAdvice)

@@ -60,6 +60,7 @@ type Store struct {
 	failure   *failure
 	say       func(format string, args ...any)
 	readOnly  bool
+	skipped   []error // see Skipped
 	synced    *syncedMark
 	newest    atomic.Uint64 // file of the write-ahead log
 	format    atomic.Uint32 // see Format
@@ -117,8 +118,9 @@ func Open(dir string, o Options) (*Store, error) {
 			o.Log("%v", err)
 		}
 	}
+	var skipped []error
 	if o.ReadOnly && o.Salvage {
-		if o.FS, err = cut(o.FS, dir); err != nil {
+		if o.FS, skipped, err = cut(o.FS, dir); err != nil {
 			return nil, errors.Join(err, lock.Close())
 		}
 	}
@@ -126,6 +128,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
+	s.skipped = append(skipped, s.skipped...)
 	s.cache.adjust(s.DB.Metrics())
 	s.reclaimer = newReclaimer(cmp.Or(o.MemTableBytes, defaultMemTable))
 	if !o.ReadOnly {
@@ -189,7 +192,10 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 		return nil, fmt.Errorf("opening the data directory %s: %w", dir, err)
 	}
 	if o.ReadOnly {
-		err = s.checkVersion(dir, o.Begins)
+		if err = s.checkVersion(dir, o.Begins); o.Salvage && errors.Is(err, ErrDamaged) { // the newest format includes the others
+			s.format.Store(uint32(format.Newest))
+			s.skipped, err = []error{fmt.Errorf("the format version: %w", err)}, nil
+		}
 	} else {
 		err = s.afterOpen(dir, o.Begins, promised)
 	}

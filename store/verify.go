@@ -52,15 +52,8 @@ func Verify(fs vfs.FS, dir string) (f Findings, err error) {
 	if _, err := beforeOpen(fs, dir, known); err != nil && len(f.Damage) == 0 {
 		f.Damage = append(f.Damage, err)
 	}
-	incomplete, err := wrongSizes(fs, dir, known.tables)
-	if err != nil {
-		return f, err
-	}
-	apart, err := wrongSizes(fs, dir, known.blobs)
-	if err != nil {
-		return f, err
-	}
-	maps.Copy(incomplete, apart)
+	incomplete := wrongSizes(fs, dir, known.tables)
+	maps.Copy(incomplete, wrongSizes(fs, dir, known.blobs))
 	names, err := fs.List(dir)
 	if err != nil {
 		return f, err
@@ -68,7 +61,7 @@ func Verify(fs vfs.FS, dir string) (f Findings, err error) {
 	for _, name := range names {
 		if _, needed := known.tables[name]; (needed || known.tables == nil) && strings.HasSuffix(name, ".sst") { // a crash leaves others unfinished
 			f.Tables++
-			if err := verifyTable(fs, fs.PathJoin(dir, name)); Inaccessible(err) {
+			if err := verifyTable(fs, fs.PathJoin(dir, name)); Inaccessible(err) && !Inaccessible(incomplete[name]) {
 				f.Damage = append(f.Damage, err)
 			} else if err != nil && incomplete[name] == nil {
 				f.Damage = append(f.Damage, fmt.Errorf("%w: file %s: %s", ErrDamaged, fs.PathJoin(dir, name), oneLine(err)))
@@ -76,14 +69,15 @@ func Verify(fs vfs.FS, dir string) (f Findings, err error) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(incomplete)) {
-		f.Damage = append(f.Damage, incomplete[name])
+		f.Damage = append(f.Damage, Explain(incomplete[name]))
 	}
 	return f, nil
 }
 
-// wrongSizes compares the expected files with those on the disk. It returns, by name, an error for each that is missing or has the wrong size.
-func wrongSizes(fs vfs.FS, dir string, files map[string]uint64) (wrong map[string]error, err error) {
-	wrong = map[string]error{}
+// wrongSizes compares the expected files with those on the disk. It returns, by name, an error for each that is missing, has the wrong
+// size, or cannot be looked at.
+func wrongSizes(fs vfs.FS, dir string, files map[string]uint64) map[string]error {
+	wrong := map[string]error{}
 	for name, size := range files {
 		path := fs.PathJoin(dir, name)
 		info, err := fs.Stat(path)
@@ -91,12 +85,12 @@ func wrongSizes(fs vfs.FS, dir string, files map[string]uint64) (wrong map[strin
 		case errors.Is(err, os.ErrNotExist):
 			wrong[name] = fmt.Errorf("%w: file %s: it is missing", ErrDamaged, path)
 		case err != nil:
-			return nil, err
+			wrong[name] = err
 		case info.Size() != int64(size):
 			wrong[name] = fmt.Errorf("%w: file %s: it has %d bytes, and had %d when it was written", ErrDamaged, path, info.Size(), size)
 		}
 	}
-	return wrong, nil
+	return wrong
 }
 
 // verifyTable reads every block of a table.
@@ -125,24 +119,42 @@ type cutFS struct {
 }
 
 // cut finds the damage in a directory's write-ahead log, and returns a file system that hides it.
-func cut(fs vfs.FS, dir string) (vfs.FS, error) {
+func cut(fs vfs.FS, dir string) (_ vfs.FS, damage []error, err error) {
 	files, err := readWALs(fs, dir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	c := cutFS{FS: fs, whole: map[string]int64{}}
 	for i := range files {
-		if f := &files[i]; f.Damage != nil || f.Torn {
+		f := &files[i]
+		if f.Damage != nil {
+			damage = append(damage, f.Damage)
+		}
+		if f.Damage != nil || f.Torn {
 			c.whole[f.Path] = f.Whole
 		}
 	}
-	return c, nil
+	return c, damage, nil
+}
+
+// Skipped returns the damage that Options.Salvage has passed over. On a failing disk, Verify may not have met it.
+func (s *Store) Skipped() []error { return s.skipped }
+
+// Stat implements vfs.FS.
+func (c cutFS) Stat(name string) (vfs.FileInfo, error) {
+	if whole, damaged := c.whole[name]; damaged && whole == 0 {
+		return vfs.NewMemFile(nil).Stat()
+	}
+	return c.FS.Stat(name)
 }
 
 // Open implements vfs.FS.
 func (c cutFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	f, err := c.FS.Open(name, opts...)
 	whole, damaged := c.whole[name]
+	if damaged && whole == 0 { // even its inode may be unreadable
+		return vfs.NewMemFile(nil), nil
+	}
+	f, err := c.FS.Open(name, opts...)
 	if err != nil || !damaged {
 		return f, err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"github.com/cockroachdb/pebble/v2/record"
@@ -19,17 +20,21 @@ type WALFile struct {
 	Begin   uint64 // sequence number of its first record
 	End     uint64 // sequence number after its last intact record; 0: it has none
 	Whole   int64  // offset after that record
-	// Damage is set if the file cannot be read to its end because a record in the middle is corrupted. nil: no damage.
+	// Damage is set if the file cannot be read to its end because a record in the middle is corrupted or unreadable. nil: no damage.
 	Damage error
 	// Torn is set if the file ends in the middle of a record, as after a crash.
 	Torn bool
 }
 
-// readWALs reads the write-ahead log of a directory, oldest file first.
-func readWALs(fs vfs.FS, dir string) ([]WALFile, error) { return readWALsFrom(fs, dir, 0) }
+// readWALs reads the write-ahead log of a directory, oldest file first. EIO counts as damage of its file.
+func readWALs(fs vfs.FS, dir string) ([]WALFile, error) { return scanWALs(fs, dir, 0, salvageWAL) }
 
-// readWALsFrom is readWALs without the files numbered below first.
+// readWALsFrom is readWALs without the files numbered below first. It fails with EIO, which may pass.
 func readWALsFrom(fs vfs.FS, dir string, first uint64) ([]WALFile, error) {
+	return scanWALs(fs, dir, first, readWAL)
+}
+
+func scanWALs(fs vfs.FS, dir string, first uint64, read func(wal.LogicalLog) (WALFile, error)) ([]WALFile, error) {
 	logs, err := wal.Scan(wal.Dir{FS: fs, Dirname: dir})
 	if err != nil {
 		return nil, err
@@ -40,7 +45,7 @@ func readWALsFrom(fs vfs.FS, dir string, first uint64) ([]WALFile, error) {
 			continue
 		}
 		_, path := l.SegmentLocation(0)
-		f, err := readWAL(l)
+		f, err := read(l)
 		if err != nil {
 			return nil, fmt.Errorf("file %s: %w", path, err)
 		}
@@ -48,6 +53,16 @@ func readWALsFrom(fs vfs.FS, dir string, first uint64) ([]WALFile, error) {
 		files = append(files, f)
 	}
 	return files, nil
+}
+
+func salvageWAL(l wal.LogicalLog) (WALFile, error) {
+	f, err := readWAL(l)
+	if !errors.Is(err, syscall.EIO) {
+		return f, err
+	}
+	_, path := l.SegmentLocation(0)
+	f.Damage = fmt.Errorf("%w: file %s, offset %d: the rest cannot be read: %w", ErrDamaged, path, f.Whole, syscall.EIO)
+	return f, nil
 }
 
 func readWAL(l wal.LogicalLog) (f WALFile, err error) {

@@ -57,6 +57,11 @@ func Read(dir string, master sealing.Service, visit func(*jsonline.Message) erro
 		}
 		return r, nil
 	}
+	for _, skipped := range s.Skipped() {
+		if !slices.ContainsFunc(r.Damage, func(known error) bool { return known.Error() == skipped.Error() }) {
+			r.Damage = append(r.Damage, skipped)
+		}
+	}
 	ids, damage := entries.Groups(s.DB)
 	if damage != nil {
 		r.Damage = append(r.Damage, damage)
