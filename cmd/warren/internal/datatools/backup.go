@@ -64,6 +64,8 @@ func mayWrite(file string) error {
 		return fmt.Errorf("%s is a directory: name a file in it that is not there yet", file)
 	case err == nil:
 		return fmt.Errorf("%s is there already: name another file, or remove it first", file)
+	case !errors.Is(err, os.ErrNotExist):
+		return err
 	}
 	return nil
 }

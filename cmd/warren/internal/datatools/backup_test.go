@@ -1,0 +1,18 @@
+package datatools
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// TestANameThatCannotBeLookedAtIsNotFree: the new backup would replace an older one.
+func TestANameThatCannotBeLookedAtIsNotFree(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "loop")
+	if err := os.Symlink(dir, dir); err != nil { // a loop stands in for a failing disk
+		t.Skip(err)
+	}
+	if mayWrite(filepath.Join(dir, "backup")) == nil {
+		t.Error("it may be written")
+	}
+}
