@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
+	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/warrenmq/warren/broker/settings"
@@ -28,10 +31,17 @@ func loadSettings(from settings.Sources) (*settings.Values, error) {
 		}
 		v = v.WithDefaults(map[string]string{"node_name": plan.Self}) // the name is the same after a reset
 	}
-	if fileExists(byCookieFile(v)) && inCluster(v) && !v.Boolean("ephemeral") {
-		return asMember(v)
+	joined, err := store.HasFile(filepath.Split(byCookieFile(v)))
+	if !joined && err == nil || !inCluster(v) || v.Boolean("ephemeral") {
+		return v, nil
 	}
-	return v, nil
+	if err == nil {
+		v, err = asMember(v)
+	}
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable && from.Partial { // a tool needs only the control socket
+		return v, nil
+	}
+	return v, err
 }
 
 // discovers reports whether the nodes find each other by peer discovery.
@@ -109,13 +119,17 @@ func (p *program) openSearch() (*search, error) {
 	return &search{Search: s, next: time.NewTimer(0)}, nil
 }
 
-// prepareDir creates a data directory without a store, since a store would mark it as that of a single broker. It refuses another program's directory.
+// prepareDir creates a data directory without a store, since a store would mark it as that of a single broker. It refuses another program's directory,
+// and one that cannot be read: it may hold data.
 func prepareDir(dir string) error {
 	s, err := store.Open(dir, store.Options{ReadOnly: true})
 	if err == nil {
 		return s.Close()
 	}
 	if errors.Is(err, store.ErrForeign) || errors.Is(err, store.ErrInUse) {
+		return err
+	}
+	if _, system := errors.AsType[syscall.Errno](err); system && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return store.MakeDir(dir, 0o700)

@@ -82,7 +82,7 @@ func checkBegun(v *settings.Values, o *clustered.Options) error {
 
 // noteBegun writes begunFile, if the node needs it. That needs no new format: a version that does not know the file ignores it.
 func (s *server) noteBegun(o *clustered.Options) error {
-	if !begins(o) || !fileExists(clusterDir(s.values).NodeFile()) || fileExists(begunFile(s.values)) {
+	if !begins(o) || !mayExist(clusterDir(s.values).NodeFile()) || fileExists(begunFile(s.values)) {
 		return nil
 	}
 	return authority.WriteFile(begunFile(s.values), nil)

@@ -68,3 +68,41 @@ func TestAnUnreadableIdentityFoundsNoSecondCluster(t *testing.T) {
 		t.Errorf("it goes on with %v", err)
 	}
 }
+
+// TestAnUnreadableMarkOfJoiningIsNotAbsent: the node would take messages as a single broker, or listen for its peers on another interface.
+func TestAnUnreadableMarkOfJoiningIsNotAbsent(t *testing.T) {
+	from := withUnreadable(t, "cluster/by-cookie")
+	v, err := settings.Load(from)
+	must(t, err)
+	must(t, clusterDir(v).Learn(authority.Joined{}))
+	if _, err := loadSettings(from); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("it starts with %v", err)
+	}
+	if _, err := asMember(v); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("it chooses an interface with %v", err)
+	}
+	from.Partial = true
+	if _, err := loadSettings(from); err != nil {
+		t.Errorf("tools cannot reach the running node: %v", err)
+	}
+}
+
+func TestAFirstNodeNotesItsClusterThoughItsCertificateCannotBeRead(t *testing.T) {
+	v, err := loadSettings(withUnreadable(t, "cluster/node.pem"))
+	must(t, err)
+	must(t, (&server{values: v}).noteBegun(&clustered.Options{Embed: &etcdmeta.EmbedOptions{}}))
+	if !fileExists(begunFile(v)) {
+		t.Error("without its data it would found a second cluster")
+	}
+}
+
+// TestAnUnreadableDirectoryIsNotNew: peer discovery would put a single broker, with its data, into a cluster.
+func TestAnUnreadableDirectoryIsNotNew(t *testing.T) {
+	v, err := loadSettings(withUnreadable(t, "LOCK"))
+	must(t, err)
+	if err := prepareDir(v.Text("data_dir")); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("it goes on with %v", err)
+	}
+	must(t, prepareDir(t.TempDir()))
+	must(t, prepareDir(filepath.Join(t.TempDir(), "new")))
+}

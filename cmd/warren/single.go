@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -44,15 +45,16 @@ func asMember(v *settings.Values) (*settings.Values, error) {
 	if v.Said("cluster_listen") {
 		return v, nil
 	}
+	var unreadable error
 	plan := discovery.Read(v)
 	if plan == nil || plan.Obstacle != nil {
 		ip := configure.Interface(v)
-		if noted, err := os.ReadFile(byCookieFile(v)); err == nil && inCluster(v) {
-			ip = strings.TrimSpace(string(noted))
+		if noted, err := os.ReadFile(byCookieFile(v)); !errors.Is(err, os.ErrNotExist) && inCluster(v) {
+			ip, unreadable = strings.TrimSpace(string(noted)), err
 		}
 		plan = discovery.ByHand(v, ip)
 	}
-	return v.WithDefaults(plan.Defaults), plan.Obstacle
+	return v.WithDefaults(plan.Defaults), cmp.Or(unreadable, plan.Obstacle)
 }
 
 // listenAlone lets operators reach a single broker by its cookie, and returns the address; "" if they cannot.
