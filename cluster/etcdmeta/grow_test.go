@@ -4,8 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -89,6 +95,55 @@ func TestAMemberWithoutAMajoritySaysThatItHasMoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.PeerURL = "http://" + freeAddress(t)
+	}
+}
+
+// TestAJoinIsRepeatedUntilTheVersionIsKnown: a new cluster may serve for seconds before it has decided on its version, and a member may stop
+// answering between two questions.
+func TestAJoinIsRepeatedUntilTheVersionIsKnown(t *testing.T) {
+	founder, joiner := memberOptions(t, "founder"), memberOptions(t, "joiner")
+	var version atomic.Pointer[string] // nil: the founder's own answer
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(founder.PeerURL, "http://")})
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if answer := version.Load(); answer != nil && r.URL.Path == "/version" {
+			fmt.Fprint(w, *answer)
+		} else {
+			proxy.ServeHTTP(w, r)
+		}
+	}))
+	defer front.Close()
+	founder.PeerAddress = front.URL
+	first, err := Embed(t.Context(), founder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	client, err := Dial(clientv3.Config{Endpoints: []string{founder.ClientURL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	join := func(answer *string) error {
+		version.Store(answer)
+		if err := joiner.Grow(t.Context(), client); err != nil {
+			t.Fatal(err)
+		}
+		second, err := Embed(t.Context(), joiner)
+		if err == nil {
+			second.Close()
+		}
+		return err
+	}
+	for _, answer := range []string{`{"etcdcluster":"not_decided"}`, ""} {
+		if err := join(&answer); !Away(err) {
+			t.Errorf("after the answer %q the join is given up: %v", answer, err)
+		}
+	}
+	for began := time.Now(); first.server.Server.ClusterVersion() == nil && time.Since(began) < time.Minute; {
+		runtime.Gosched()
+	}
+	if err := join(nil); err != nil {
+		t.Error(err)
 	}
 }
 

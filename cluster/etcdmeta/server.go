@@ -49,8 +49,9 @@ type Embedded struct {
 	runs   sync.WaitGroup
 }
 
-// joinRaces begin the errors of a new member if the others have stopped or changed since Grow. etcd has no types for them.
-var joinRaces = []string{"cannot fetch cluster info from peer urls", "error validating peerURLs"}
+// joinRaces begin the errors of a new member if the others have stopped or changed since Grow, or have not decided on their version yet.
+// etcd has no types for them.
+var joinRaces = []string{"cannot fetch cluster info from peer urls", "error validating peerURLs", "incompatible with current running cluster"}
 
 // Embed starts a member, and waits until it serves, which needs a majority of the members. If it fails with an error for which Away is
 // true, Grow and Embed may be called again.
