@@ -59,7 +59,11 @@ func (d Dir) Joined() (Joined, error) {
 	if !errors.Is(err, ErrNone) {
 		return j, err
 	}
-	if p, err := readPair(d.NodeFile()); err == nil && len(p.Certificate) == 2 {
+	p, unread := readPair(d.NodeFile())
+	if _, mayPass := errors.AsType[*fs.PathError](unread); mayPass {
+		return j, unread
+	}
+	if unread == nil && len(p.Certificate) == 2 {
 		return readJoined(d.joiningFile(sha256.Sum256(p.Certificate[1])))
 	}
 	return j, err

@@ -1,6 +1,7 @@
 package authority
 
 import (
+	"errors"
 	"os"
 	"testing"
 )
@@ -22,6 +23,20 @@ func TestAJoinThatEndsAfterTheCertificate(t *testing.T) {
 	}
 	if err := d.Join(t.Context(), s.token(t), s.address, here, s.time()); err != nil || !d.Belongs() {
 		t.Errorf("a second join does not complete the first: %v", err)
+	}
+}
+
+// TestAnUnreadableCertificateMayBeOfAJoin: the node must not be taken for the founder of a cluster.
+func TestAnUnreadableCertificateMayBeOfAJoin(t *testing.T) {
+	d := newDir(t)
+	if _, err := d.Joined(); !errors.Is(err, ErrNone) {
+		t.Errorf("without a certificate: %v", err)
+	}
+	if err := os.MkdirAll(d.NodeFile(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.Joined(); err == nil || errors.Is(err, ErrNone) {
+		t.Errorf("with one that cannot be read: %v", err)
 	}
 }
 
