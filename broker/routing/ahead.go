@@ -29,6 +29,9 @@ func (r *Route) Arrives(c *topology.Catalog, m *Message) bool {
 
 // leadsToQueue reports whether a message that x releases reaches a queue that is not hidden, whatever random exchanges choose.
 func leadsToQueue(v *topology.VHost, x *topology.Exchange, m Message) bool {
+	if x == nil {
+		return false
+	}
 	m.Through, m.Due, m.Undecided = true, true, true
 	w := walk{v: v, m: &m, route: &Route{}}
 	defer w.end()
