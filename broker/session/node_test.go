@@ -35,7 +35,8 @@ type node struct {
 	editor   *topology.Editor
 	group    *group.Group
 	listener net.Listener
-	bugs     atomic.Int64  // that were logged
+	bugs     atomic.Int64 // that were logged
+	losses   atomic.Int64
 	away     atomic.Bool   // the metadata store takes nothing
 	slow     atomic.Bool   // what it takes is on the disk after syncTime
 	damaged  atomic.Bool   // there is no way to the group
@@ -160,10 +161,13 @@ func (n *node) listen() {
 	})
 }
 
-// Write takes the log and counts bugs in it.
+// Write takes the log and counts bugs and lost connections in it.
 func (n *node) Write(line []byte) (int, error) {
 	if bytes.Contains(line, []byte(`"bug"`)) {
 		n.bugs.Add(1)
+	}
+	if bytes.Contains(line, []byte(`"connection lost"`)) {
+		n.losses.Add(1)
 	}
 	return len(line), nil
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/warrenmq/warren/broker/dispatch"
@@ -82,7 +83,11 @@ func (r *reader) run() {
 
 // end closes the socket after the reader has stopped with err.
 func (r *reader) end(err error) {
-	if err != nil && !errors.Is(err, errOver) && !errors.Is(err, errInterrupted) && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+	switch {
+	case err == nil, errors.Is(err, errOver), errors.Is(err, errInterrupted), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed):
+	case r.mechanism == "" && errors.Is(err, syscall.ECONNRESET): // as balancers end their health checks
+		r.logger.Debug().Msg("connection reset before the login")
+	default:
 		r.logger.Warn().Err(err).Msg("connection lost")
 	}
 	r.door.Close()
