@@ -157,7 +157,10 @@ func glob(pattern string) (list []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, dir := range slices.DeleteFunc(dirs, func(dir string) bool { return !isDir(dir) }) {
+	for _, dir := range dirs {
+		if info, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) || err == nil && !info.IsDir() {
+			continue
+		}
 		found, err := FilesIn(dir, filepath.Base(pattern))
 		if err != nil {
 			return nil, err

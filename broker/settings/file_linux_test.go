@@ -14,7 +14,7 @@ func TestFilesThatCannotBeReadAreNotSkipped(t *testing.T) {
 	t.Chdir(write(t, map[string]string{
 		"a.conf": "", "conf.d/x.conf": "", "linked/a.conf": "", "all.conf": "include conf.d/*.conf", "one.conf": "include conf.d/x.conf", "any.conf": "include c*/*.conf",
 	}))
-	err := errors.Join(os.Symlink("nowhere", "linked/conf.d"), os.Symlink("nowhere", "b.conf"), os.Chmod("conf.d", 0))
+	err := errors.Join(os.Symlink("nowhere", "linked/conf.d"), os.Symlink("nowhere", "b.conf"), os.Symlink("../conf.d/inner", "linked/inner"), os.Chmod("conf.d", 0))
 	for _, name := range []string{".", "a.conf", "linked", "linked/a.conf", "all.conf", "one.conf", "any.conf"} {
 		err = errors.Join(err, os.Chmod(name, 0o755))
 	}
@@ -35,6 +35,7 @@ func TestFilesThatCannotBeReadAreNotSkipped(t *testing.T) {
 		{"any.conf", "", "any.conf:1: include: open conf.d: permission denied"},
 		{"one.conf", "", "one.conf:1: include: stat conf.d/x.conf: permission denied"},
 		{"", "RABBITMQ_CONFIG_FILE=b", "b.conf: no such file"},
+		{"", "RABBITMQ_CONFIG_FILES=linked/i*/*.conf", "linked/inner: permission denied"},
 		{"", "RABBITMQ_CONFIG_FILES=conf.d", "open conf.d: permission denied"},
 		{"", "RABBITMQ_CONFIG_FILES=conf.d/*.conf", "conf.d/*.conf: permission denied"},
 		{"", "RABBITMQ_CONFIG_FILES=linked/conf.d/*.conf", "linked/conf.d/*.conf: no such file"},
