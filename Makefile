@@ -71,9 +71,9 @@ test-encrypted:
 test-32:
 	GOARCH=386 CGO_ENABLED=0 $(GO) test -short -timeout 20m ./...
 
-## test-whole: whole brokers and clusters in their full length, one after another: they share one machine as it is
+## test-whole: whole brokers and clusters in their full length, one after another, for over an hour: they share one machine as it is
 test-whole:
-	$(GO) test $(RACE) -timeout 60m ./cmd/warren
+	$(GO) test $(RACE) -timeout 120m ./cmd/warren
 	$(GO) test -run TestACrowd -timeout 20m ./cmd/warren
 
 ## sim: 20,000 crashes of the durable log on a disk that loses what was not synced; SEED=N for others
