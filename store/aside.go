@@ -20,9 +20,12 @@ import (
 var ownName = regexp.MustCompile(`^(\d{6,}\.(sst|blob|log)|(MANIFEST|OPTIONS)-\d+|marker\..+|.+\.dbtmp|sealed-anew\.json)$`)
 
 // Used reports whether a broker has written data to a directory, intact or not.
-func Used(dir string) bool {
-	files, _ := os.ReadDir(dir) // Open reports an unreadable directory
-	return slices.ContainsFunc(files, func(f os.DirEntry) bool { return ownName.MatchString(f.Name()) || f.Name() == keys.SyncedFile })
+func Used(dir string) (bool, error) {
+	files, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return false, err
+	}
+	return slices.ContainsFunc(files, func(f os.DirEntry) bool { return ownName.MatchString(f.Name()) || f.Name() == keys.SyncedFile }), nil
 }
 
 // HasFile reports whether a data directory has a file, or fails if the disk does not tell. A directory that cannot be entered has none:

@@ -72,10 +72,15 @@ func TestFinishAside(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	isUsed := func() bool {
+		used, err := Used(dir)
+		must(t, err)
+		return used
+	}
 	finds := func(want string, used bool) {
 		t.Helper()
-		if to, err := FinishAside(dir); to != want || err != nil || Used(dir) != used {
-			t.Fatalf("moved to %q, used: %v: %v", to, Used(dir), err)
+		if to, err := FinishAside(dir); to != want || err != nil || isUsed() != used {
+			t.Fatalf("moved to %q, used: %v: %v", to, isUsed(), err)
 		}
 	}
 	write("000002.log", "")
@@ -83,7 +88,7 @@ func TestFinishAside(t *testing.T) {
 	write(movingFile, `{"to":"reset-1","names":["000002.log"`)
 	finds("", true)
 	to, err := SetAside(dir, "reset", "\x00") // no file can have this name
-	if err == nil || !Used(dir) {
+	if err == nil || !isUsed() {
 		t.Fatal("the moving has not ended too soon")
 	}
 	note, err := os.ReadFile(filepath.Join(dir, movingFile))

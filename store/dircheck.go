@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -59,18 +60,28 @@ func checkFiles(fs vfs.FS, dir string) error {
 	case info.Size() == 0:
 		return fmt.Errorf("%w: the file %s is empty, which says what all others are; %s", ErrDamaged, path, recoveryAdvice)
 	}
-	if err := checkOptions(fs, dir, names); err != nil {
-		return err
-	}
 	return checkFormat(fs, dir, names)
 }
 
+// checkFilesAndOptions is checkFiles for a directory that is opened without Options.Salvage.
+func checkFilesAndOptions(fs vfs.FS, dir string) error {
+	if err := checkFiles(fs, dir); err != nil {
+		return err
+	}
+	return checkOptions(fs, dir)
+}
+
 // checkOptions parses Pebble's newest options file. Pebble does not open a directory in which that file is damaged.
-func checkOptions(fs vfs.FS, dir string, names []string) error {
-	newest := ""
-	for _, name := range names { // in order
-		if strings.HasPrefix(name, optionsPrefix) {
-			newest = name
+func checkOptions(fs vfs.FS, dir string) error {
+	names, err := fs.List(dir)
+	if err != nil {
+		return err
+	}
+	newest, highest := "", uint64(0)
+	for _, name := range names {
+		digits, is := strings.CutPrefix(name, optionsPrefix)
+		if number, err := strconv.ParseUint(digits, 10, 64); is && err == nil && number > highest {
+			newest, highest = name, number
 		}
 	}
 	if newest == "" {
@@ -151,7 +162,10 @@ func firstDataFile(names []string) string {
 
 // unmarked checks a directory without a manifest marker. It returns nil for a new one, and an error for one that must not be touched.
 func unmarked(fs vfs.FS, dir string, names []string) error {
-	if found := rabbitMQ(fs, dir, 2); found != "" {
+	switch found, err := rabbitMQ(fs, dir, 2); {
+	case err != nil:
+		return fmt.Errorf("%s may hold the data of RabbitMQ: %w; make that readable, or give data_dir another directory", dir, err)
+	case found != "":
 		return fmt.Errorf("%w: %s holds the data of RabbitMQ, as %s shows, and is left as it is; give data_dir another directory, and take over definitions "+
 			"(rabbitmqctl export_definitions there, load_definitions or import_definitions here) and messages by clients that consume there and publish here", ErrForeign, dir, found)
 	}
@@ -186,22 +200,22 @@ var rabbitFiles = []string{
 
 // rabbitMQ returns a file that only RabbitMQ creates; "" if there is none. Its nodes have their own directories, such as rabbit@host,
 // inside one called mnesia or a configured one.
-func rabbitMQ(fs vfs.FS, dir string, depth int) string {
+func rabbitMQ(fs vfs.FS, dir string, depth int) (string, error) {
 	names, err := fs.List(dir)
-	if err != nil {
-		return "" // not a directory
+	if maybeTransient(err) && !errors.Is(err, syscall.ENOTDIR) {
+		return "", err
 	}
 	slices.Sort(names)
 	for _, name := range names {
 		path := fs.PathJoin(dir, name)
 		if slices.Contains(rabbitFiles, name) {
-			return path
+			return path, nil
 		}
-		if depth > 0 && (name == "mnesia" || strings.Contains(name, "@")) {
-			if found := rabbitMQ(fs, path, depth-1); found != "" {
-				return found
+		if depth > 0 && (name == "mnesia" || strings.Index(name, "@") > 0) {
+			if found, err := rabbitMQ(fs, path, depth-1); found != "" || err != nil {
+				return found, err
 			}
 		}
 	}
-	return ""
+	return "", nil
 }

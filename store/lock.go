@@ -17,9 +17,9 @@ import (
 var ErrInUse = errors.New("the data directory is in use by another process")
 
 // checkAndLock checks and locks a directory. A rejected directory is left unchanged: it does not even get a lock file.
-func checkAndLock(dir string, fs vfs.FS) (*pebble.Lock, error) {
+func checkAndLock(dir string, fs vfs.FS, check func(vfs.FS, string) error) (*pebble.Lock, error) {
 	if _, err := fs.Stat(fs.PathJoin(dir, lockFile)); err != nil { // not in use
-		if err := checkFiles(fs, dir); err != nil {
+		if err := check(fs, dir); err != nil {
 			return nil, err
 		}
 	}
@@ -27,7 +27,7 @@ func checkAndLock(dir string, fs vfs.FS) (*pebble.Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkFiles(fs, dir); err != nil {
+	if err := check(fs, dir); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	return lock, nil
@@ -36,11 +36,14 @@ func checkAndLock(dir string, fs vfs.FS) (*pebble.Lock, error) {
 // lockFile is what Pebble locks.
 const lockFile = "LOCK"
 
+// Lock keeps other processes out of a data directory, until the result is closed. It returns ErrInUse if one is in it.
+func Lock(dir string) (*pebble.Lock, error) { return lockDir(dir, vfs.Default) }
+
 func lockDir(dir string, fsys vfs.FS) (*pebble.Lock, error) {
 	lock, err := pebble.LockDirectory(realName(dir, fsys), fsys)
 	var path *fs.PathError
 	switch {
-	case errors.As(err, &path): // the lock file could not be created
+	case errors.As(err, &path), errors.Is(err, syscall.ENOLCK), errors.Is(err, syscall.EIO): // the file system has failed
 		return nil, fmt.Errorf("locking the data directory %s: %w", dir, err)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w (%w)", dir, ErrInUse, err)

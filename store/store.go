@@ -45,7 +45,8 @@ type Options struct {
 	// retried until Stop is closed; then Fatal is called. Default: no retries.
 	Patience time.Duration
 	Stop     <-chan struct{}
-	// Salvage, with ReadOnly, opens a directory whose write-ahead log is damaged, and shows the data that precedes the damage.
+	// Salvage, with ReadOnly, opens a directory whose write-ahead log is damaged, and shows the data that precedes the damage. It does
+	// not read Pebble's options file.
 	Salvage bool
 
 	now func() time.Time // for tests; default: time.Now
@@ -109,7 +110,11 @@ func Open(dir string, o Options) (*Store, error) {
 	if o.ReadOnly {
 		locking = onlyReading{o.FS}
 	}
-	lock, err := checkAndLock(dir, locking)
+	check := checkFilesAndOptions
+	if o.Salvage {
+		check = checkFiles
+	}
+	lock, err := checkAndLock(dir, locking, check)
 	if err != nil {
 		return nil, err
 	}

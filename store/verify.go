@@ -25,7 +25,7 @@ type Findings struct {
 // Verify reads the write-ahead log and the tables of a directory that is not in use, block by block. Values in blob files are checked when
 // they are read: see package entries.
 func Verify(fs vfs.FS, dir string) (f Findings, err error) {
-	lock, err := checkAndLock(dir, onlyReading{fs})
+	lock, err := checkAndLock(dir, onlyReading{fs}, checkFiles)
 	if errors.Is(err, ErrDamaged) {
 		f.Damage = append(f.Damage, err)
 		lock, err = lockDir(dir, onlyReading{fs})
@@ -51,6 +51,9 @@ func Verify(fs vfs.FS, dir string) (f Findings, err error) {
 	}
 	if _, err := beforeOpen(fs, dir, known); err != nil && len(f.Damage) == 0 {
 		f.Damage = append(f.Damage, err)
+	}
+	if err := checkOptions(fs, dir); err != nil {
+		f.Damage = append(f.Damage, Explain(err))
 	}
 	incomplete := wrongSizes(fs, dir, known.tables)
 	maps.Copy(incomplete, wrongSizes(fs, dir, known.blobs))
@@ -139,6 +142,12 @@ func cut(fs vfs.FS, dir string) (_ vfs.FS, damage []error, err error) {
 
 // Skipped returns the damage that Options.Salvage has passed over. On a failing disk, Verify may not have met it.
 func (s *Store) Skipped() []error { return s.skipped }
+
+// List implements vfs.FS. It hides the options files: they hold no data, and may be damaged too.
+func (c cutFS) List(dir string) ([]string, error) {
+	names, err := c.FS.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, optionsPrefix) }), err
+}
 
 // Stat implements vfs.FS.
 func (c cutFS) Stat(name string) (vfs.FileInfo, error) {

@@ -61,7 +61,7 @@ func whyAlone(v *settings.Values, plan *discovery.Plan) (why error, fatal bool) 
 	if inCluster(v) {
 		return plan.Obstacle, false
 	}
-	if store.Used(v.Text("data_dir")) && !v.Boolean("ephemeral") {
+	if used, _ := store.Used(v.Text("data_dir")); used && !v.Boolean("ephemeral") { // prepareDir refuses an unreadable directory
 		return errors.New("it has the data of a broker that was alone. To begin the cluster with them, run warren cluster init and restart it; " +
 			"to join without them, run rabbitmqctl stop_app, reset and start_app"), false
 	}

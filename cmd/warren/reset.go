@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
@@ -31,23 +29,29 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 	if err := p.finishAside(); err != nil {
 		return "", err
 	}
-	lock, err := pebble.LockDirectory(dir, vfs.Default)
+	lock, err := store.Lock(dir)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w (%w)", dir, store.ErrInUse, err)
+		return "", err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
+	used, err := store.Used(dir)
+	if err != nil {
+		return "", err
+	}
 	var names []string // of the files that are set aside with the data
 	if !clusterBySettings(p.values) {
 		names = []string{"etcd"} // a first start in a cluster may have failed
 	}
-	switch {
+	switch _, unmarked := os.Stat(byCookieFile(p.values)); {
 	case clustered.Known(dir):
 		if names, err = p.depart(ctx, o.Force); err != nil {
 			return "", err
 		}
-	case fileExists(byCookieFile(p.values)): // it has joined, and not started since
+	case unmarked == nil: // it has joined, and not started since
 		names = append(names, "cluster")
-	case !store.Used(dir):
+	case !errors.Is(unmarked, os.ErrNotExist):
+		return "", unmarked
+	case !used:
 		return "", nil
 	}
 	to, err := store.SetAside(dir, "reset", names...)
