@@ -85,10 +85,17 @@ func (d Dir) Authority() (*Authority, error) { return readAuthority(d.authorityF
 // Signer is like Authority, but returns ErrNone for an authority that did not issue the node's certificate: the cluster would reject what it signs.
 func (d Dir) Signer() (*Authority, error) {
 	a, err := d.Authority()
-	if own, known := d.trusted(); err == nil && known && own != a.Fingerprint() {
+	if err != nil {
+		return nil, err
+	}
+	own, known, err := d.trusted()
+	if err != nil {
+		return nil, err
+	}
+	if known && own != a.Fingerprint() {
 		return nil, fmt.Errorf("the key of the authority in %s: %w", d.CAFile(), ErrNone)
 	}
-	return a, err
+	return a, nil
 }
 
 func readAuthority(file string) (*Authority, error) {

@@ -60,7 +60,7 @@ func (d Dir) Joined() (Joined, error) {
 		return j, err
 	}
 	p, unread := readPair(d.NodeFile())
-	if _, mayPass := errors.AsType[*fs.PathError](unread); mayPass {
+	if unreadable(unread) {
 		return j, unread
 	}
 	if unread == nil && len(p.Certificate) == 2 {
@@ -102,21 +102,28 @@ func (d Dir) Holds(authority [sha256.Size]byte, names Names, now time.Time) bool
 }
 
 // Foreign reports whether the node's certificate is from a different authority than the token.
-func (d Dir) Foreign(t Token) bool {
-	own, known := d.trusted()
-	return known && own != t.fingerprint
+func (d Dir) Foreign(t Token) (bool, error) {
+	own, known, err := d.trusted()
+	return known && own != t.fingerprint, err
 }
 
-// trusted returns the fingerprint of the authority that issued the node's certificate, from node.pem or else ca.pem.
-func (d Dir) trusted() (authority [sha256.Size]byte, known bool) {
-	if p, err := readPair(d.NodeFile()); err == nil && len(p.Certificate) == 2 {
-		return sha256.Sum256(p.Certificate[1]), true
+// trusted returns the fingerprint of the authority that issued the node's certificate, from node.pem or else ca.pem. It fails if neither
+// tells, and one of them is unreadable.
+func (d Dir) trusted() (authority [sha256.Size]byte, known bool, err error) {
+	p, err := readPair(d.NodeFile())
+	if err == nil && len(p.Certificate) == 2 {
+		return sha256.Sum256(p.Certificate[1]), true, nil
 	}
-	data, _ := readFile(d.CAFile())
+	data, caErr := readFile(d.CAFile())
 	if block, _ := pem.Decode(data); block != nil {
-		return sha256.Sum256(block.Bytes), true
+		return sha256.Sum256(block.Bytes), true, nil
 	}
-	return authority, false
+	for _, err := range []error{err, caErr} { // not joined: the other may be ErrNone
+		if unreadable(err) {
+			return authority, false, err
+		}
+	}
+	return authority, false, nil
 }
 
 // keep writes the node's certificate and key, after the authority's certificate. The key of a different authority is renamed, or the node
@@ -126,7 +133,11 @@ func (d Dir) keep(key crypto.Signer, signed, authority []byte) error {
 	if err != nil {
 		return err
 	}
-	if a, err := d.Authority(); err == nil && a.Fingerprint() != sha256.Sum256(authority) {
+	a, err := d.Authority()
+	if unreadable(err) {
+		return err
+	}
+	if err == nil && a.Fingerprint() != sha256.Sum256(authority) {
 		if err := os.Rename(d.authorityFile(), fmt.Sprintf("%s.%d", d.authorityFile(), time.Now().Unix())); err != nil {
 			return err
 		}
@@ -153,6 +164,12 @@ func readFile(file string) ([]byte, error) {
 		return nil, fmt.Errorf("%s is too long", file)
 	}
 	return os.ReadFile(file)
+}
+
+// unreadable reports whether readFile has failed on a file that may be present and intact.
+func unreadable(err error) bool {
+	_, is := errors.AsType[*fs.PathError](err)
+	return is
 }
 
 // unfinished is the prefix of a file's name while it is being written.

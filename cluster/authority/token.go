@@ -112,11 +112,17 @@ func (d Dir) isSpent(file os.DirEntry, now time.Time) bool {
 		return err == nil && time.Since(info.ModTime()) > writeTime
 	}
 	s, err := d.stored(file.Name())
+	if unreadable(err) { // it may be valid
+		return now.Equal(endOfTime)
+	}
 	return err != nil || !s.valid(now)
 }
 
+// endOfTime is when every token has expired.
+var endOfTime = time.Unix(1<<60, 0)
+
 // Revoke revokes all issued tokens.
-func (d Dir) Revoke() error { return d.removeExpired(time.Unix(1<<60, 0)) }
+func (d Dir) Revoke() error { return d.removeExpired(endOfTime) }
 
 func (d Dir) stored(number string) (s stored, err error) {
 	data, err := readFile(filepath.Join(d.tokens(), number))

@@ -85,7 +85,7 @@ func (c *clusterCall) parse(args []string) error {
 	}
 	if plan := discovery.Read(c.values); plan != nil && plan.Obstacle == nil { // whatever the directory holds so far
 		c.values = c.values.WithDefaults(plan.Defaults)
-	} else if fileExists(byCookieFile(c.values)) {
+	} else if mayExist(byCookieFile(c.values)) {
 		c.values, err = asMember(c.values)
 	}
 	c.dir = clusterDir(c.values)
@@ -204,11 +204,11 @@ func (c *clusterCall) token() error {
 	}
 	where := clusterAddress(c.values)
 	if where == "" {
-		fmt.Fprintln(c.out, t)
-		return nil
+		_, err = fmt.Fprintln(c.out, t)
+		return err
 	}
-	fmt.Fprintf(c.out, "while this node runs, and for %v, others join with\n\n  warren cluster join %s %s --cluster-listen ADDRESS\n\n", c.valid, t, where)
-	return nil
+	_, err = fmt.Fprintf(c.out, "while this node runs, and for %v, others join with\n\n  warren cluster join %s %s --cluster-listen ADDRESS\n\n", c.valid, t, where)
+	return err
 }
 
 // join gets this node its certificate. The token may be given as @FILE, to keep it out of the process list.
@@ -225,7 +225,11 @@ func (c *clusterCall) join() error {
 	if err != nil {
 		return err
 	}
-	if dir := c.values.Text("data_dir"); clustered.Known(dir) && c.dir.Foreign(t) { // it would keep its etcd, but could not reach its peers
+	dir := c.values.Text("data_dir")
+	switch foreign, err := c.dir.Foreign(t); {
+	case err != nil:
+		return err
+	case foreign && clustered.Known(dir): // it would keep its etcd, but could not reach its peers
 		return fmt.Errorf("%s is a node of another cluster than the token's: run rabbitmqctl stop_app and reset first, or join with an empty "+
 			"data directory. If it is of the token's cluster, and only its certificates are wrong, move %s away", dir, c.dir)
 	}

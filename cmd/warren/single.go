@@ -126,9 +126,12 @@ func (p *program) becomeFirst(ctx context.Context, o order) (string, error) {
 	case p.running.cluster != nil: // another node was quicker
 		return "", nil
 	}
-	if _, err := clusterDir(p.values).Joined(); !errors.Is(err, authority.ErrNone) {
+	switch _, err := clusterDir(p.values).Joined(); {
+	case err == nil:
 		return "", fmt.Errorf("%s has the certificate of another cluster in %s: repeat its rabbitmqctl join_cluster if that was interrupted, "+
 			"or move that directory away", name, clusterDir(p.values))
+	case !errors.Is(err, authority.ErrNone):
+		return "", fmt.Errorf("%s cannot tell whether it has joined a cluster: %w", name, err)
 	}
 	if err := errors.Join(p.readSettings(), p.running.checkDurable(ctx)); err != nil {
 		return "", err
