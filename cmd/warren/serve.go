@@ -144,7 +144,11 @@ func (s *server) logStart() {
 	if idle := s.values.Idle; len(idle) > 0 {
 		s.logger.Info().Strs("settings", idle).Msg("settings of RabbitMQ that have no meaning here")
 	}
-	for _, name := range ctl.MissingPlugins(pluginsFile()) {
+	missing, err := ctl.MissingPlugins(pluginsFile())
+	if err != nil {
+		s.logger.Warn().Err(err).Msg("the file of enabled plugins cannot be read: only administrators may read events")
+	}
+	for _, name := range missing {
 		s.logger.Warn().Str("plugin", name).Str("file", pluginsFile()).Msg("there is no such plugin, and nothing in its place")
 	}
 }

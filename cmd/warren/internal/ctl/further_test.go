@@ -102,9 +102,9 @@ func TestTheFileOfPluginsKeepsWhatIsInIt(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		err := addPlugins(file, strings.Fields(c.names))
+		written, err := addPlugins(file, strings.Fields(c.names))
 		text, unread := os.ReadFile(file)
-		if unread != nil || string(text) != c.after || (err == nil) != (c.before != c.after) {
+		if unread != nil || string(text) != c.after || err != nil || written != (c.before != c.after) {
 			t.Errorf("%q with %s: %q, %v", c.before, c.names, text, err)
 		}
 	}

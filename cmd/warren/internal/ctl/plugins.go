@@ -14,6 +14,9 @@ import (
 
 const pluginsGroup = "Plugin Management"
 
+// eventPlugin is the only plugin whose entry in the file has an effect on the broker.
+const eventPlugin = "rabbitmq_event_exchange"
+
 // builtIn are the RabbitMQ plugins whose features are built into Warren. notThere are the other plugins of RabbitMQ 4.3.
 var (
 	builtIn = strings.Fields("rabbitmq_auth_backend_cache rabbitmq_auth_backend_http rabbitmq_auth_backend_internal_loopback rabbitmq_auth_backend_ldap " +
@@ -29,10 +32,16 @@ var (
 )
 
 // MissingPlugins returns the plugins in an enabled-plugins file whose features Warren lacks.
-func MissingPlugins(file string) []string { return missing(readPlugins(file)) }
+func MissingPlugins(file string) ([]string, error) {
+	names, err := explicitPlugins(file)
+	return missing(names), err
+}
 
-// PluginEnabled reports whether an enabled-plugins file lists a plugin.
-func PluginEnabled(file, name string) bool { return slices.Contains(readPlugins(file), name) }
+// PluginEnabled reports whether an enabled-plugins file lists a plugin. An unreadable one lists none: MissingPlugins reports it.
+func PluginEnabled(file, name string) bool {
+	_, names, err := readPlugins(file)
+	return err == nil && slices.Contains(names, name)
+}
 
 func missing(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(builtIn, name) })
@@ -56,11 +65,12 @@ var pluginCommands = []*command{
 }
 
 // explicitPlugins returns the plugins that count as explicitly enabled: those in the file, or without one all that are built in.
-func explicitPlugins(file string) []string {
-	if _, err := os.Stat(file); err != nil {
-		return builtIn
+func explicitPlugins(file string) ([]string, error) {
+	_, names, err := readPlugins(file)
+	if os.IsNotExist(err) {
+		return builtIn, nil
 	}
-	return readPlugins(file)
+	return names, err
 }
 
 // pluginState is how a list shows a plugin: as text, and in JSON.
@@ -82,7 +92,11 @@ func listPlugins(c *call) (output, error) {
 	if err != nil {
 		return output{}, fail(exitData, "%v", err)
 	}
-	all, explicit := slices.Sorted(slices.Values(slices.Concat(builtIn, notThere))), explicitPlugins(c.PluginsFile)
+	explicit, err := explicitPlugins(c.PluginsFile)
+	if err != nil {
+		return output{}, err
+	}
+	all := slices.Sorted(slices.Values(slices.Concat(builtIn, notThere)))
 	running := c.has("implicitly-enabled") || c.has("if-empty") // -e, if it stands before the command
 	all = slices.DeleteFunc(all, func(name string) bool {
 		return !matches.MatchString(name) || running && !slices.Contains(builtIn, name) || !running && c.has("enabled") && stateOf(name, explicit).mark != "E*"
@@ -108,7 +122,7 @@ func listPlugins(c *call) (output, error) {
 	return output{text: b.String()}, nil
 }
 
-// changePlugins refuses to enable unsupported plugins, and explains that the others are always on. If possible, it updates RabbitMQ's
+// changePlugins refuses to enable unsupported plugins, and explains that the others are always on. It updates RabbitMQ's
 // enabled-plugins file, for tools that read it.
 func changePlugins(c *call, doing string, enable bool) (output, error) {
 	lacking := missing(c.args)
@@ -118,9 +132,12 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 	if all := c.has("all"); all && c.cmd.name == "set" || !all && !enable && len(c.args) == 0 {
 		return output{}, fail(exitUsage, "name the plugins to %s", c.cmd.name)
 	}
-	written := enable && addPlugins(c.PluginsFile, c.args) == nil
-	if c.cmd.name != "enable" {
-		written = removePlugins(c.PluginsFile, func(name string) bool { return c.has("all") || slices.Contains(c.args, name) != enable }) == nil || written
+	written, err := editPlugins(c, enable)
+	if err != nil {
+		if c.cmd.name != "enable" || slices.Contains(c.args, eventPlugin) {
+			return output{}, err
+		}
+		fmt.Fprintln(c.Stderr, "The plugins are on, but that cannot be noted:", err)
 	}
 	if c.quiet {
 		if !enable && len(lacking) < len(c.args) {
@@ -140,36 +157,44 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 	return output{text: text, value: object{"mode": "online", "enabled": c.args}}, nil
 }
 
+// editPlugins applies a command to the enabled-plugins file, and reports whether that has changed it.
+func editPlugins(c *call, enable bool) (written bool, err error) {
+	if enable {
+		if written, err = addPlugins(c.PluginsFile, c.args); err != nil || c.cmd.name == "enable" {
+			return written, err
+		}
+	}
+	removed, err := removePlugins(c.PluginsFile, func(name string) bool { return c.has("all") || slices.Contains(c.args, name) != enable })
+	return written || removed, err
+}
+
 var (
 	pluginName    = regexp.MustCompile(`rabbitmq_\w+`)
 	erlangComment = regexp.MustCompile(`%.*`)
 )
 
-func readPlugins(file string) []string {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil
-	}
-	return pluginName.FindAllString(erlangComment.ReplaceAllString(string(plaintext.Of(text)), ""), -1)
+func readPlugins(file string) (text string, names []string, err error) {
+	data, err := os.ReadFile(file)
+	text = string(plaintext.Of(data))
+	return text, pluginName.FindAllString(withoutComments(text), -1), err
 }
 
-var errNoChange = errors.New("nothing to write")
-
 // addPlugins adds the missing names to an enabled-plugins file, and preserves the rest of it.
-func addPlugins(file string, names []string) error {
-	have := readPlugins(file)
+func addPlugins(file string, names []string) (written bool, err error) {
+	text, have, err := readPlugins(file)
+	if err != nil && !os.IsNotExist(err) {
+		return false, err
+	}
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(have, name) })
 	if file == "" || len(names) == 0 {
-		return errNoChange
+		return false, nil
 	}
 	slices.Sort(names)
 	more := strings.Join(slices.Compact(names), ",")
-	old, err := os.ReadFile(file)
-	text := string(plaintext.Of(old))
 	code := withoutComments(text)
 	end := strings.LastIndex(code, "]")
 	switch {
-	case err != nil || end < 0:
+	case end < 0:
 		text = "[" + more + "].\n"
 	case strings.HasSuffix(strings.TrimSpace(code[:end]), "["):
 		text = text[:end] + more + text[end:]
@@ -190,17 +215,19 @@ func withoutComments(text string) string {
 
 // removePlugins removes names from an enabled-plugins file, and preserves the rest of it. A new file gets the other built-in plugins, except
 // the event exchange: naming that lets users who are no administrators read events.
-func removePlugins(file string, unwanted func(name string) bool) error {
-	old, err := os.ReadFile(file)
+func removePlugins(file string, unwanted func(name string) bool) (written bool, err error) {
+	text, names, err := readPlugins(file)
+	if err != nil && !os.IsNotExist(err) {
+		return false, err
+	}
 	if os.IsNotExist(err) && file != "" && slices.ContainsFunc(builtIn, unwanted) {
-		kept := slices.DeleteFunc(slices.Clone(builtIn), func(name string) bool { return unwanted(name) || name == "rabbitmq_event_exchange" })
+		kept := slices.DeleteFunc(slices.Clone(builtIn), func(name string) bool { return unwanted(name) || name == eventPlugin })
 		return writePlugins(file, "["+strings.Join(kept, ",")+"].\n")
 	}
-	names := slices.DeleteFunc(readPlugins(file), func(name string) bool { return !unwanted(name) })
+	names = slices.DeleteFunc(names, func(name string) bool { return !unwanted(name) })
 	if len(names) == 0 {
-		return errNoChange
+		return false, nil
 	}
-	text := string(plaintext.Of(old))
 	for _, name := range names {
 		atom := `'?\b` + name + `\b'?`
 		for _, form := range []string{atom + `\s*,`, `,\s*` + atom, atom} {
@@ -213,11 +240,20 @@ func removePlugins(file string, unwanted func(name string) bool) error {
 	return writePlugins(file, text)
 }
 
-func writePlugins(file, text string) error {
+// writePlugins writes in place, because the file may be a mount or another user's. It truncates last, so a full disk does not empty the file.
+func writePlugins(file, text string) (written bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil { //nolint:gosec // it holds no secret
-		return err
+		return false, err
 	}
-	return os.WriteFile(file, []byte(text), 0o644) //nolint:gosec // it holds no secret
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE, 0o644) //nolint:gosec // it holds no secret
+	if err != nil {
+		return false, err
+	}
+	if _, err = f.WriteString(text); err == nil && file != os.DevNull {
+		err = f.Truncate(int64(len(text)))
+	}
+	err = errors.Join(err, f.Close())
+	return err == nil, err
 }
 
 func pluginsEnabled(c *call) (output, error) {

@@ -25,11 +25,16 @@ func stop(c *call) (output, error) {
 		return err != nil && asStopped(err) == nil
 	})
 	if len(c.args) == 1 {
+		var unread error
 		err = errors.Join(err, c.until(func() bool {
-			text, err := os.ReadFile(c.args[0])
+			var text []byte
+			text, unread = os.ReadFile(c.args[0])
 			pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
-			return err != nil || hasEnded(pid)
+			return unread != nil || hasEnded(pid)
 		}))
+		if !errors.Is(unread, os.ErrNotExist) { // the process may still run
+			err = errors.Join(err, unread)
+		}
 	}
 	return output{}, err
 }
