@@ -58,13 +58,15 @@ func (r *rotation) rotate(name string) error {
 	r.compressing.Wait()
 	kept := func(n int) string { return name + "." + strconv.Itoa(n) }
 	last := 0 // the first free number, or else the oldest file's
-	for last < r.count-1 && (exists(kept(last)) || exists(kept(last)+".gz")) {
+	for last < r.count-1 && (mayExist(kept(last)) || mayExist(kept(last)+".gz")) {
 		last++
 	}
 	for _, suffix := range []string{"", ".gz"} { // any of them may be absent
 		_ = os.Remove(kept(last) + suffix)
 		for n := last; n > 0; n-- {
-			_ = os.Rename(kept(n-1)+suffix, kept(n)+suffix)
+			if err := os.Rename(kept(n-1)+suffix, kept(n)+suffix); err != nil && !errors.Is(err, os.ErrNotExist) {
+				return err // the next file would replace it
+			}
 		}
 	}
 	if err := os.Rename(name, kept(0)); err != nil {
@@ -76,9 +78,9 @@ func (r *rotation) rotate(name string) error {
 	return nil
 }
 
-func exists(name string) bool {
+func mayExist(name string) bool {
 	_, err := os.Lstat(name)
-	return err == nil
+	return !errors.Is(err, os.ErrNotExist)
 }
 
 // compress replaces a file by a compressed one. If that fails, the file stays as it is.
