@@ -69,9 +69,9 @@ func verifyStore(dir string, out io.Writer) error {
 	for _, damage := range r.Damage {
 		fmt.Fprintln(out, oneLine(damage))
 	}
-	fmt.Fprintf(out, "%s: %s of the log, %s, %s, %s, %s of %s\n", dir, english.Count(r.Logs, "file"), english.Count(r.Tables, "table"),
+	_, err = fmt.Fprintf(out, "%s: %s of the log, %s, %s, %s, %s of %s\n", dir, english.Count(r.Logs, "file"), english.Count(r.Tables, "table"),
 		english.Count(r.Groups, "group"), english.Count(r.Queues, "queue"), english.Count(r.Messages, "message"), english.Count(r.Bytes, "byte"))
-	return verdict(dir, &r)
+	return errors.Join(verdict(dir, &r), err)
 }
 
 func verdict(dir string, r *archive.Result) error {
@@ -84,7 +84,11 @@ func verdict(dir string, r *archive.Result) error {
 	if !slices.ContainsFunc(r.Damage, func(err error) bool { return !store.Inaccessible(err) }) {
 		return fmt.Errorf("%s: not all files could be read, and they may be intact: correct the errors above, and run the command again", dir)
 	}
-	return fmt.Errorf("%s: %w in %s, %s cannot be read", dir, store.ErrDamaged, english.Count(len(r.Damage), "place"), english.Count(r.Missed, "message"))
+	loss := "messages may be missing" // Missed counts only those that a queue still knows of
+	if r.Missed > 0 {
+		loss = "at least " + english.Count(r.Missed, "message") + " cannot be read"
+	}
+	return fmt.Errorf("%s: %w in %s, %s", dir, store.ErrDamaged, english.Count(len(r.Damage), "place"), loss)
 }
 
 // exportStore writes what is readable, and reports what is not.

@@ -2,6 +2,7 @@ package datatools
 
 import (
 	"errors"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -14,6 +15,16 @@ func TestFilesOutOfReachAreNotCalledDamaged(t *testing.T) {
 		err := verdict(t.TempDir(), &archive.Result{Damage: []error{syscall.EACCES, second}})
 		if err == nil || errors.Is(err, store.ErrDamaged) != damaged {
 			t.Errorf("%v: %v", second, err)
+		}
+	}
+}
+
+// TestTheVerdictCountsOnlyKnownLosses: nothing tells how many messages were in a lost write-ahead log.
+func TestTheVerdictCountsOnlyKnownLosses(t *testing.T) {
+	for missed, want := range map[int]string{0: "messages may be missing", 2: "at least 2 messages cannot be read"} {
+		err := verdict(t.TempDir(), &archive.Result{Damage: []error{store.ErrDamaged}, Missed: missed})
+		if err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%d: %v", missed, err)
 		}
 	}
 }
