@@ -7,6 +7,7 @@
 package perf
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -55,8 +56,9 @@ func (o *options) run(ctx context.Context, out io.Writer) (err error) {
 		return errors.Join(err, t.clean())
 	}
 	err = errors.Join(t.load(ctx, out), t.clean())
-	t.summarise(out)
-	return errors.Join(err, t.write(out))
+	summary := bufio.NewWriter(out) // keeps the first error
+	t.summarise(summary)
+	return errors.Join(err, summary.Flush(), t.write(out))
 }
 
 // connect opens a connection for each consumer, and then one for each producer.
