@@ -22,13 +22,16 @@ func TestCommandsReportErrorsOfFiles(t *testing.T) {
 		code int
 		says string
 	}{
-		{"ulimit -f 0; rabbitmq-plugins disable rabbitmq_management", 70, large},
-		{"ulimit -f 0; rabbitmq-plugins set rabbitmq_prometheus", 70, large},
+		{"ulimit -f 0; rabbitmq-plugins disable rabbitmq_management", 0, large},
+		{"ulimit -f 0; rabbitmq-plugins set rabbitmq_prometheus", 0, large},
 		{"ulimit -f 0; rabbitmq-plugins enable rabbitmq_event_exchange", 70, large},
 		{"ulimit -f 0; rabbitmq-plugins enable rabbitmq_prometheus", 0, large},
 		{"cat enabled_plugins", 0, "[rabbitmq_management].\n"},
+		{"rabbitmq-plugins enable rabbitmq_event_exchange", 0, ""},
+		{"ulimit -f 0; rabbitmq-plugins disable --all", 70, large},
+		{"ulimit -f 0; rabbitmq-plugins set rabbitmq_management", 70, large},
 		{"rabbitmq-plugins --enabled-plugins-file loop list -E", 70, loop},
-		{"rabbitmq-plugins --enabled-plugins-file loop disable rabbitmq_management", 70, loop},
+		{"rabbitmq-plugins --enabled-plugins-file loop disable rabbitmq_event_exchange", 70, loop},
 		{"rabbitmq-plugins --enabled-plugins-file loop enable rabbitmq_management", 0, loop},
 
 		{"warren send --url $URL q body", 0, ""},

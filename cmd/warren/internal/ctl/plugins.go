@@ -134,10 +134,10 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 	}
 	written, err := editPlugins(c, enable)
 	if err != nil {
-		if c.cmd.name != "enable" || slices.Contains(c.args, eventPlugin) {
+		if missesEventPlugin(c, enable) {
 			return output{}, err
 		}
-		fmt.Fprintln(c.Stderr, "The plugins are on, but that cannot be noted:", err)
+		fmt.Fprintln(c.Stderr, "The change cannot be noted, which has no effect on the broker:", err)
 	}
 	if c.quiet {
 		if !enable && len(lacking) < len(c.args) {
@@ -155,6 +155,16 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 	}
 	text := fmt.Sprintf("%s plugins:\n%s\n\n%s %s", doing, strings.Join(c.args, "\n"), why, end)
 	return output{text: text, value: object{"mode": "online", "enabled": c.args}}, nil
+}
+
+// missesEventPlugin reports whether a command concerns eventPlugin, and the file may say otherwise than it asks.
+func missesEventPlugin(c *call, enable bool) bool {
+	named := slices.Contains(c.args, eventPlugin)
+	if !named && !c.has("all") && c.cmd.name != "set" {
+		return false
+	}
+	_, names, err := readPlugins(c.PluginsFile)
+	return err != nil && !os.IsNotExist(err) || slices.Contains(names, eventPlugin) != (enable && named)
 }
 
 // editPlugins applies a command to the enabled-plugins file, and reports whether that has changed it.
