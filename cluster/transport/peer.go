@@ -39,6 +39,9 @@ type peer struct {
 	bypass    atomic.Pointer[bypass]    // nil: the connection is direct
 	mended    atomic.Bool               // a bypass was ended on purpose
 	back      chan struct{}             // capacity 1: signals that the peer has connected to this node
+
+	absent  atomic.Bool                   // see Absent
+	returns atomic.Pointer[chan struct{}] // closed when an absent peer is back; nil: it is retried as usual
 }
 
 // A lane waits for retryPause after a failed connection, and longer after each further one, up to retryPauseMax.
@@ -91,6 +94,9 @@ func (t *Transport) client(address string, dial func(context.Context, string) (n
 // ResetConnectBackoff reads a map without its lock.
 func (p *peer) dial(ctx context.Context, _ string) (net.Conn, error) {
 	failures := p.attempts.Add(1) - 1
+	if failures%2 == 1 && p.awaitReturn() { // the pause outlasts ctx, so it takes an attempt of its own
+		return nil, errAbsent
+	}
 	select {
 	case <-time.After(min(time.Duration(failures)*retryPause, retryPauseMax-retryPause)):
 	case <-p.back:
@@ -108,6 +114,9 @@ func (p *peer) skipPause() {
 	select {
 	case p.back <- struct{}{}:
 	default:
+	}
+	if returns := p.returns.Swap(nil); returns != nil {
+		close(*returns)
 	}
 }
 
@@ -135,7 +144,7 @@ func (p *peer) run(lane Lane) {
 	for p.ctx.Err() == nil {
 		if err := p.send(lane); err != nil && p.ctx.Err() == nil {
 			level := zerolog.DebugLevel
-			if lane == Raft && !p.mended.Swap(false) && said.shouldLog(err, time.Now()) {
+			if lane == Raft && !p.mended.Swap(false) && p.returns.Load() == nil && said.shouldLog(err, time.Now()) {
 				level = zerolog.WarnLevel
 			}
 			p.transport.Logger.WithLevel(level).Err(err).Uint64("peer", p.node).Str("address", p.address).Msg("there is no connection to a node")
@@ -176,6 +185,9 @@ func (c *lastFailure) shouldLog(err error, now time.Time) bool {
 func (p *peer) backOff(after error) {
 	if p.conn.GetState() == connectivity.TransientFailure {
 		p.conn.WaitForStateChange(p.ctx, connectivity.TransientFailure)
+		return
+	}
+	if p.awaitReturn() { // another node may have its address
 		return
 	}
 	pause := retryPause
