@@ -242,9 +242,13 @@ func value(data []byte) []byte {
 	return data
 }
 
+// ErrVersion is returned by Embed for a new member. etcd reports an unknown version like an incompatible one, so Away is true for it.
+var ErrVersion = errors.New("the cluster's version of etcd is incompatible with this node's, or not known yet: " +
+	"if that lasts, give this node the version of Warren that the others run")
+
 // Away reports whether an error means that etcd does not answer, so that a retry may succeed. A rejection of this node's credentials is an answer.
 func Away(err error) bool {
-	return (errors.Is(err, meta.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded)) && !refused(err)
+	return (errors.Is(err, meta.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrVersion)) && !refused(err)
 }
 
 func refused(err error) bool {

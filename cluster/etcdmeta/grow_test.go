@@ -139,6 +139,9 @@ func TestAJoinIsRepeatedUntilTheVersionIsKnown(t *testing.T) {
 			t.Errorf("after the answer %q the join is given up: %v", answer, err)
 		}
 	}
+	if err := join(new(`{"etcdcluster":"9.0.0"}`)); !errors.Is(err, ErrVersion) || strings.Contains(err.Error(), "does not answer") {
+		t.Errorf("with an incompatible version: %v", err)
+	}
 	for began := time.Now(); first.server.Server.ClusterVersion() == nil && time.Since(began) < time.Minute; {
 		runtime.Gosched()
 	}

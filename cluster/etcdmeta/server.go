@@ -49,9 +49,20 @@ type Embedded struct {
 	runs   sync.WaitGroup
 }
 
-// joinRaces begin the errors of a new member if the others have stopped or changed since Grow, or have not decided on their version yet.
-// etcd has no types for them.
-var joinRaces = []string{"cannot fetch cluster info from peer urls", "error validating peerURLs", "incompatible with current running cluster"}
+// joinRaces begin the errors of a new member if the others have stopped or changed since Grow. etcd has no types for them.
+var joinRaces = []string{"cannot fetch cluster info from peer urls", "error validating peerURLs"}
+
+// joinError marks the errors of a new member after which a retry may succeed.
+func joinError(err error) error {
+	begins := func(text string) bool { return strings.HasPrefix(err.Error(), text) }
+	switch {
+	case begins("incompatible with current running cluster"):
+		return ErrVersion
+	case slices.ContainsFunc(joinRaces, begins):
+		return unavailable(err)
+	}
+	return err
+}
 
 // Embed starts a member, and waits until it serves, which needs a majority of the members. If it fails with an error for which Away is
 // true, Grow and Embed may be called again.
@@ -75,8 +86,8 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	server, err := embed.StartEtcd(config)
 	if err != nil {
 		peers.close()
-		if o.Joining && slices.ContainsFunc(joinRaces, func(text string) bool { return strings.HasPrefix(err.Error(), text) }) {
-			err = unavailable(err)
+		if o.Joining {
+			err = joinError(err)
 		}
 		return nil, fmt.Errorf("starting the embedded etcd: %w", err)
 	}
