@@ -65,9 +65,13 @@ func markOp(node, number uint64) meta.Op {
 	return meta.Op{Key: numbered(markPrefix, node), Value: strconv.AppendUint(nil, number, 10)}
 }
 
-// Mark records the newest mark of a node's data directory. The error is ErrTwice if another process has taken its identity.
+// Mark records the newest mark of a node's data directory. The error is ErrTwice if another process has taken its identity, and
+// ErrForgotten if it was removed.
 func (r *Registry) Mark(ctx context.Context, n Node, number uint64) error {
 	v := r.View()
+	if v.Identify(n.UUID) == 0 {
+		return ErrForgotten
+	}
 	if v.joined[n.ID] != n.Life {
 		return ErrTwice
 	}

@@ -328,7 +328,7 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 			Ops:    []meta.Op{{Key: key, Value: value}, {Key: nameKey(n.ID), Value: []byte(n.UUID)}},
 		}
 		v.begin(&t, n.Begins)
-		if old, ok := v.namesake(n); ok {
+		if old, ok := v.Namesake(n); ok {
 			if busy := v.busy(&old); busy != nil {
 				select {
 				case <-changed:
@@ -364,8 +364,8 @@ func (v *View) busy(n *Node) error {
 		"if that directory is lost for good, warren doctor says what helps", groups[0], v.Nodes[v.Groups[groups[0]].From].Name, n.Name)
 }
 
-// namesake returns another node with the same name.
-func (v *View) namesake(n Node) (Node, bool) {
+// Namesake returns another node with the same name.
+func (v *View) Namesake(n Node) (Node, bool) {
 	for _, other := range v.Nodes {
 		if n.Name != "" && other.Name == n.Name && other.UUID != n.UUID {
 			return other, true

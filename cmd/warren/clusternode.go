@@ -179,7 +179,7 @@ func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options
 		Endpoints: strings.Fields(strings.ReplaceAll(v.Text("etcd_endpoints"), ",", " ")), Prefix: v.Text("etcd_prefix"), Lease: v.Duration("cluster_lease"),
 		Size: v.Int("quorum_queue.initial_cluster_size"), EtcdUser: v.Text("etcd_user"), EtcdPassword: v.Text("etcd_password"),
 		Reconciles: v.Boolean(reconciliation + "enabled"), Target: v.Int(reconciliation + "target_group_size"),
-		Backlog: backlogBytes(v),
+		Backlog: backlogBytes(v), ForgetAfter: v.Duration("cluster_forget_frontends_after"),
 	}
 	identity, ours, err := clusterIdentity(v)
 	if err != nil {

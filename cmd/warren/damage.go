@@ -41,7 +41,7 @@ func (d *damage) requestRestart(why error) {
 }
 
 // reexec closes everything and executes the program again in this process. The data directory, which is damaged or an old copy, is set
-// aside, unless only etcd was set back.
+// aside, unless only etcd was set back, or a frontend was forgotten.
 func (p *program) reexec(why error) error {
 	dir := p.values.Text("data_dir")
 	self, err := os.Executable()
@@ -52,7 +52,7 @@ func (p *program) reexec(why error) error {
 	if err := p.close(); err != nil {
 		fmt.Fprintln(os.Stderr, "warren:", err) // what cannot be closed is not used again
 	}
-	if !errors.Is(why, etcdmeta.ErrSetBack) {
+	if !errors.Is(why, etcdmeta.ErrSetBack) && !errors.Is(why, clustered.ErrRejoin) {
 		if _, err := store.SetAside(dir, "damaged", clustered.OwnFiles()...); err != nil {
 			return errors.Join(why, err)
 		}

@@ -63,12 +63,14 @@ type Options struct {
 	Target     int
 	// Backlog is how many bytes may wait on this node for one group. Those of several groups may be sent to one leader at the same time.
 	Backlog int
+	// ForgetAfter is how long a frontend without data may be down before it is forgotten; 0: for ever.
+	ForgetAfter time.Duration
 	// Lease is how long a silent node counts as alive. Default etcdmeta.DefaultTTL.
 	Lease time.Duration
 	Logs  raftlog.Options // except for the fields that Node sets
 	Life  uint64          // number of the first session of this life of the node: it rises from life to life
 	// Stuck returns why damage cannot be removed from the disk. Anew is called when the node has given up its groups because of that, and
-	// when it must be restarted because etcd was set back: etcdmeta.ErrSetBack.
+	// when it must be restarted with its directory: etcdmeta.ErrSetBack, ErrRejoin.
 	Stuck func() error
 	Anew  func(why error)
 	// Directory is the node's data directory.
@@ -273,6 +275,8 @@ func (n *Node) retryEtcd(ctx context.Context, do func() error) error {
 			return err
 		case errors.Is(err, etcdmeta.ErrDiffers):
 			n.Logger.Error().Err(err).Msg("the node waits for two members that agree before it starts")
+		case errors.Is(err, etcdmeta.ErrVersion):
+			n.Logger.Warn().Err(err).Msg("the node waits for a version of etcd that it can join")
 		case etcdmeta.Away(err):
 			n.Logger.Warn().Err(err).Strs("endpoints", n.Endpoints).Msg("etcd does not answer: the node waits for it before it starts")
 		default:
@@ -293,7 +297,7 @@ const waitPause = 200 * time.Millisecond
 func (n *Node) control(ctx context.Context) error {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	n.stop = stop
-	c := &placement.Controller{Registry: n.registry, Self: n.Self, Host: n.host, Wishes: n.wishes, Logger: n.Logger, Arrange: n.arrange, Forgotten: n.Logs.Fatal, Again: n.again}
+	c := &placement.Controller{Registry: n.registry, Self: n.Self, Host: n.host, Wishes: n.wishes, Logger: n.Logger, Arrange: n.arrange, Forgotten: n.forgotten, Again: n.again}
 	some := make(chan struct{})
 	var once sync.Once
 	n.registry.Listen(func(v *membership.View) {
@@ -306,6 +310,7 @@ func (n *Node) control(ctx context.Context) error {
 	n.runs.Go(func() { n.keepMarks(running) })
 	n.runs.Go(func() { n.watchLeases(running) })
 	n.runs.Go(func() { n.chooseMember(running) })
+	n.runs.Go(func() { n.watchFrontends(running) })
 	if n.AtOnce {
 		n.runs.Go(func() { n.upgrade.finaliseWhenKnown(running) })
 	}
@@ -328,6 +333,7 @@ func (n *Node) applyView(v *membership.View) {
 	for id, node := range v.Nodes {
 		if id != n.Self.ID {
 			n.network.Peer(id, node.UUID, node.Address)
+			n.network.Absent(id, v.Departed(id))
 		}
 	}
 	n.network.Keep(func(node uint64) bool {
