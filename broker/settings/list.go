@@ -74,7 +74,7 @@ var nodeSettings = []Setting{
 	{Name: "cluster_tls.keyfile", Text: "PEM file of this node's private key"},
 	{Name: "cluster_tls.lifetime", Kind: Duration, Default: "2160h", Text: "validity of the certificates that this node signs; nodes renew theirs after two thirds of it"},
 	{Name: "cluster_lease", Kind: Duration, Default: "10s", Text: "how long a silent node counts as alive; only a few seconds if its port is closed too"},
-	{Name: "cluster_forget_frontends_after", Kind: Duration, Default: "10m", Text: "how long a frontend without data may be down before the cluster forgets it; 0: for ever"},
+	{Name: "cluster_forget_frontends_after", Kind: Duration, Default: "0", Text: "how long a frontend without data may be down before the cluster forgets it; 0: for ever"},
 	{Name: "cluster_patience", Kind: Duration, Default: "10s", Text: "how long a group of queues may be without a leader before new messages and requests for it are rejected; at least 3s"},
 	{Name: "cluster_backlog", Kind: Size, Default: "64MiB", Text: "bytes that may wait on this node for one group of queues; at least 1MiB"},
 	{Name: "finalise_upgrade", Kind: Choice, Choices: []string{"second_start", "at_once", "manual"}, Default: "second_start", Text: "when to switch to a newer version's format, which rules out a rollback. second_start: a single broker at its second start with that version, a cluster as with manual; at_once: as soon as all nodes support it; manual: on enable_feature_flag all"},

@@ -16,7 +16,7 @@ func TestDepartedFrontendsAreForgotten(t *testing.T) {
 	n.ready()
 	frontend := func(name string) *nodeWithEtcd {
 		f := &nodeWithEtcd{t: t, dir: t.TempDir(), at: append(freePorts(t, 1), n.at[1])}
-		f.launch("--role", "frontend", "--node-name", name)
+		f.launch("--role", "frontend", "--node-name", name, "--cluster-forget-frontends-after", "1s")
 		f.ready()
 		f.fill(name, nil)
 		return f

@@ -12,8 +12,8 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// Frontends that an autoscaler has removed never return, and nobody is there to forget them. So the controller does, if they have no data:
-// no group, and no member of etcd. That takes format.V3, in which one that returns after all gets its number back.
+// Frontends that an autoscaler has removed never return, and nobody is there to forget them. With Options.ForgetAfter the controller does,
+// if they have no group and no member of etcd. That takes format.V3, in which one that returns after all gets its number back.
 
 // departuresEvery is how often departed frontends are looked for.
 const departuresEvery = time.Second
@@ -75,10 +75,10 @@ func (n *Node) forgetFrontend(ctx context.Context, v *membership.View, id uint64
 	return nil
 }
 
-// forgotten is called when this node finds that it no longer belongs to the cluster. One whose name another has taken does not rejoin.
+// forgotten is called when this node finds that it no longer belongs to the cluster. It rejoins only if the controller may have removed it.
 func (n *Node) forgotten(why error) {
 	v := n.registry.View()
-	if _, replaced := v.Namesake(n.Self); n.Frontend && n.Embed == nil && v.Format >= format.V3 && !replaced {
+	if _, replaced := v.Namesake(n.Self); n.ForgetAfter > 0 && n.Frontend && n.Embed == nil && v.Format >= format.V3 && !replaced {
 		n.Anew(ErrRejoin)
 		return
 	}

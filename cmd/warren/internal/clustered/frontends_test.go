@@ -74,6 +74,10 @@ func TestAForgottenFrontendRejoins(t *testing.T) {
 	if err := registry.Mark(t.Context(), n.Self, 2); !errors.Is(err, membership.ErrForgotten) {
 		t.Errorf("its mark: %v", err)
 	}
+	if n.forgotten(membership.ErrForgotten); !errors.Is(ended, membership.ErrForgotten) {
+		t.Errorf("forgotten by an operator: %v", ended)
+	}
+	n.ForgetAfter = time.Minute
 	if n.forgotten(membership.ErrForgotten); !errors.Is(ended, ErrRejoin) {
 		t.Errorf("forgotten: %v", ended)
 	}
