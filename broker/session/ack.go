@@ -86,7 +86,7 @@ func (w *writer) take(o *writerChannel, from, to uint64, a *ack) {
 		}
 	})
 	w.mark(o)
-	if o.limit > 0 {
+	if o.limit > 0 && w.telling == nil { // a delivery may submit the batch, which must have all of a commit first
 		w.release(o)
 	}
 }

@@ -167,6 +167,7 @@ func (w *writer) commitAcks(o *writerChannel, confirming []uint64) {
 	}
 	w.closeSettling()
 	w.telling = nil
+	w.release(o)
 	w.mark(o)
 	o.tx.answered(1, false)
 }

@@ -261,3 +261,63 @@ func TestACommitOfAClientThatIsGone(t *testing.T) {
 		})
 	}
 }
+
+// TestACommitStaysWholeWhenItsAcksReleaseDeliveries that a global prefetch count has held back. Writing them submits the open batch.
+func TestACommitStaysWholeWhenItsAcksReleaseDeliveries(t *testing.T) {
+	for refused, left := range map[bool]int{true: 2, false: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			n.env.GlobalQoS = true
+			p := n.pipe(0)
+			p.send(1, &protocol.QueueDeclare{Queue: "in", NoWait: true}, &protocol.QueueDeclare{Queue: "out", NoWait: true})
+			p.write(publishesTo("in", 1, 2, 4*outMax))
+			go func() { _, _ = io.Copy(io.Discard, p.conn) }()
+			p.send(1, &protocol.TxSelect{}, &protocol.BasicQos{PrefetchCount: 1, Global: true}, &protocol.BasicConsume{Queue: "in"}, &protocol.BasicConsume{Queue: "in"})
+			p.write(publishesTo("out", 1, 1, 0))
+			synctest.Wait()
+			n.refuses.Store(refused)
+			n.inOneRound(func() { p.send(1, &protocol.BasicAck{DeliveryTag: 1}, &protocol.TxCommit{}) })
+			if !refused { // it ends the channel unless the second message has been delivered
+				p.send(1, &protocol.BasicAck{DeliveryTag: 2})
+				synctest.Wait()
+			}
+			if c := n.countsOf("in"); int(c.Ready+c.Unacked) != left || !refused && c.Ready > 0 || n.ready("out") != 2-left {
+				t.Errorf("refused %v: inputs %+v, %d outputs", refused, c, n.ready("out"))
+			}
+		})
+	}
+}
+
+// inOneRound keeps the writers busy until the readers have handled what send sends.
+func (n *node) inOneRound(send func()) {
+	busy := make(chan struct{})
+	n.env.Registry.Each(func(s *Session) { s.writer.box.order(func(*writer) { <-busy }) })
+	synctest.Wait()
+	send()
+	synctest.Wait()
+	close(busy)
+	synctest.Wait()
+}
+
+// TestARefusedCommitSparesTheAcksOfOtherChannels: their messages would come a second time.
+func TestARefusedCommitSparesTheAcksOfOtherChannels(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		go func() { _, _ = io.Copy(io.Discard, p.conn) }()
+		p.send(1, &protocol.QueueDeclare{Queue: "q"})
+		p.write(publishesTo("q", 1, 1, 0))
+		p.send(2, &protocol.ChannelOpen{}, &protocol.BasicGet{Queue: "q"})
+		p.send(1, &protocol.TxSelect{})
+		p.write(publishesTo("q", 1, 1, 0))
+		synctest.Wait()
+		n.refuses.Store(true)
+		n.inOneRound(func() {
+			p.send(1, &protocol.TxCommit{})
+			p.send(2, &protocol.BasicAck{DeliveryTag: 1})
+		})
+		if c := n.countsOf("q"); c.Ready+c.Unacked > 0 {
+			t.Errorf("the queue has %+v", c)
+		}
+	})
+}
