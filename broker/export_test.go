@@ -50,3 +50,11 @@ func (b *Broker) CountedExchanges() (n int) {
 
 // BeginStop takes the first step of Close: what waits in the background ends, and connections are still open.
 func (b *Broker) BeginStop() { b.stop() }
+
+// RemovesLate tells whether the removal of any queue that has ended is being retried.
+func (b *Broker) RemovesLate() bool { return b.lateQueues.Load() > 0 }
+
+// ForgetRemoval makes a queue's group as unaware of that as a new leader is.
+func (b *Broker) ForgetRemoval(id uint64) {
+	b.groups.at(b.editor.Catalog().QueueByID(id).Group).Stays(queue.ID(id))
+}

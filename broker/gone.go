@@ -37,10 +37,11 @@ const lateEvery = time.Second
 
 // removeLate deletes a queue that could not be deleted when it ended, as soon as the store accepts changes. Until then its name exists, and
 // a message for it recreates it, empty and with nothing to end it again. If it has a consumer again it stays, and ends with that consumer.
+// It also stays if a new leader serves it, which knows nothing of this removal and lets clients declare it.
 func (b *Broker) removeLate(q *topology.Queue) {
 	for next := time.Tick(lateEvery); b.await(next); {
 		counts, known := b.askQueue(b.running, q)
-		if counts.Consumers > 0 {
+		if counts.Consumers > 0 || known && !counts.Absent && !counts.Doomed {
 			if g := b.groups.at(q.Group); g != nil {
 				g.Stays(queue.ID(q.ID))
 			}

@@ -176,3 +176,43 @@ func TestWhoPutsAQueueThatHasEndedGetsANewOne(t *testing.T) {
 		}
 	}
 }
+
+// TestAnExpiredQueueThatIsUsedAndDeclaredAgainStays, also if its consumer leaves between two attempts to remove it.
+func TestAnExpiredQueueThatIsUsedAndDeclaredAgainStays(t *testing.T) {
+	e := newEnded(t, false)
+	c := e.client
+	e.revive(t)
+	tag := c.consume(2, protocol.BasicConsume{Queue: "q"})
+	c.queue(1, e.declare)
+	c.send(2, &protocol.BasicCancel{ConsumerTag: tag})
+	expect[*protocol.BasicCancelOk](c, 2)
+	e.keepsAMessage(t)
+}
+
+// TestAnExpiredQueueThatANewLeaderServesStays, though the earlier leader's node has yet to remove it.
+func TestAnExpiredQueueThatANewLeaderServesStays(t *testing.T) {
+	e := newEnded(t, false)
+	e.revive(t)
+	e.ForgetRemoval(e.id)
+	e.client.queue(1, e.declare)
+	e.keepsAMessage(t)
+}
+
+// revive brings the queue back with a message, and takes that out.
+func (e *ended) revive(t *testing.T) {
+	eventually(t, "the first removal has failed", e.RemovesLate)
+	e.client.publish(2, message{key: "q"})
+	expect[*protocol.BasicAck](e.client, 2)
+	e.client.get(2, "q", true)
+}
+
+// keepsAMessage checks that a confirmed message is still there when the metadata take changes again.
+func (e *ended) keepsAMessage(t *testing.T) {
+	e.client.publish(1, message{key: "q", body: "confirmed"})
+	expect[*protocol.BasicAck](e.client, 1)
+	e.store.away.Store(false)
+	eventually(t, "no removal is pending", func() bool { return !e.RemovesLate() })
+	if _, body, _ := e.client.get(1, "q", true); body != "confirmed" {
+		t.Errorf("the queue has %q", body)
+	}
+}

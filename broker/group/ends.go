@@ -111,6 +111,6 @@ func (g *Group) Counts(id queue.ID) queue.Counts {
 	g.following.Lock()
 	defer g.following.Unlock()
 	c.Absent = !there || g.ending[id] == removing
-	c.Doomed = g.ending[id] == overdue && c.Consumers == 0
+	c.Doomed = g.ending[id] == overdue // with consumers too: an attempt may be under way, until Stays
 	return c
 }
