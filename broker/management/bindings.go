@@ -208,7 +208,10 @@ func bindingRequest(e *topology.Edge) topology.BindingRequest {
 
 func (q *request) unbind(e *topology.Edge) (*api.Answer, error) {
 	w := bindingRequest(e)
-	if err := q.Editor.WaitUntilRouted(q.Context(), q.Catalog.Passing(w)); err != nil {
+	if err := q.Editor.CatchUp(q.Context()); err != nil {
+		return nil, err
+	}
+	if err := q.Editor.WaitUntilRouted(q.Context(), q.Editor.Catalog().Passing(w)); err != nil {
 		return nil, err
 	}
 	return api.Done(q.Act(func(by topology.Actor) error { return q.Editor.Unbind(q.Context(), w, by, nil) }))

@@ -96,7 +96,10 @@ func (q *request) declareExchange(vhost, name string, body api.Object) (created 
 
 func (q *request) deleteExchange(x *topology.Exchange) (*api.Answer, error) {
 	ifUnused := q.Condition("if-unused")
-	if err := q.Editor.WaitUntilRouted(q.Context(), q.Catalog.PassingExchange(x.VHost, x.Name, ifUnused)); err != nil {
+	if err := q.Editor.CatchUp(q.Context()); err != nil {
+		return nil, err
+	}
+	if err := q.Editor.WaitUntilRouted(q.Context(), q.Editor.Catalog().PassingExchange(x.VHost, x.Name, ifUnused)); err != nil {
 		return nil, err
 	}
 	return api.Done(q.Act(func(by topology.Actor) error {

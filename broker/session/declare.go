@@ -86,6 +86,9 @@ func (r *reader) exchangePassive(c *channel, m *protocol.ExchangeDeclare) {
 }
 
 func (r *reader) exchangeDelete(c *channel, m *protocol.ExchangeDelete) {
+	if !r.mayChange(c, m.ID()) {
+		return
+	}
 	r.afterDedupDrained(c, m.ID(), r.catalog().PassingExchange(r.vhost, m.Exchange, m.IfUnused), func() {
 		r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeDeleteOk{}), func(durable func(error)) error {
 			err := r.principal.Act(func(by topology.Actor) error {
@@ -112,6 +115,9 @@ func (r *reader) exchangeUnbind(c *channel, m *protocol.ExchangeUnbind) {
 }
 
 func (r *reader) unbind(c *channel, id protocol.MethodID, answer protocol.Method, w topology.BindingRequest) {
+	if !r.mayChange(c, id) {
+		return
+	}
 	w.Arguments = slices.Clone(w.Arguments)
 	r.afterDedupDrained(c, id, r.catalog().Passing(w), func() { r.rebind(c, id, answer, r.env.Editor.Unbind, w) })
 }
@@ -174,6 +180,9 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	}
 	if m.Passive {
 		r.queuePassive(c, m)
+		return
+	}
+	if !r.mayChange(c, m.ID()) {
 		return
 	}
 	d := topology.QueueDeclaration{

@@ -25,6 +25,16 @@ func (r *reader) catchUp() bool {
 	return !r.outdated
 }
 
+// mayChange catches up as the Editor does, or fails the channel. It is for a change whose preparation depends on the Catalog.
+func (r *reader) mayChange(c *channel, id protocol.MethodID) bool {
+	r.postOrders() // earlier replies need not wait
+	err := r.env.Editor.CatchUp(r.acting())
+	if err != nil {
+		r.fail(c, asRefusal(err), id)
+	}
+	return err == nil
+}
+
 // ownQueue reports whether a message goes only to an exclusive queue of this node, regardless of declarations on other nodes.
 func (r *reader) ownQueue(c *channel) bool {
 	ct := &c.content

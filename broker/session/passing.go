@@ -9,7 +9,7 @@ import (
 )
 
 // Messages held by deduplicating exchanges must drain before a binding or an exchange downstream of them is removed: see
-// topology.Editor.LetPass. Only the channel waits for that, and its acks continue: the messages may need space in a queue that this same
+// topology.Editor.WaitUntilRouted. Only the channel waits for that, and its acks continue: the messages may need space in a queue that this same
 // client consumes.
 
 // afterDedupDrained calls remove once the exchanges' memories have routed the messages they hold, including those that this connection has

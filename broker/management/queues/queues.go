@@ -333,7 +333,10 @@ func (s *API) Declare(q *api.Request, vhost, name string, body api.Object) (crea
 	if name == "" {
 		d.Generated = topology.RandomName("amq.gen-")
 	}
-	created = q.Catalog.VHost(vhost).Queue(topology.CleanName(name)) == nil
+	if err := s.Editor.CatchUp(q.Context()); err != nil {
+		return false, err
+	}
+	created = s.Editor.Catalog().VHost(vhost).Queue(topology.CleanName(name)) == nil
 	declared, err := s.declare(q, d)
 	if err == nil && !created && s.Revisit != nil {
 		if created, err = s.Revisit(q.Context(), declared); created {

@@ -1,0 +1,68 @@
+package broker_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/listen"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// aheadNodes are nodes whose changes this one sees only when it catches up.
+type aheadNodes struct {
+	missed func() error
+	seen   atomic.Bool
+}
+
+// Newest implements topology.Others.
+func (o *aheadNodes) Newest(context.Context) error {
+	if o.seen.Swap(true) {
+		return nil
+	}
+	return o.missed()
+}
+
+// Spread implements topology.Others.
+func (*aheadNodes) Spread(context.Context, int64, bool) error { return nil }
+
+func startWithAPI(t *testing.T) *payer {
+	return &payer{t: t, Broker: start(t, func(c *broker.Config) { c.Management = []listen.Spec{{Address: "127.0.0.1:0"}} })}
+}
+
+// TestTheAPIOfANodeThatIsBehindTakesNoQueueForNew: it would not keep it from expiring.
+func TestTheAPIOfANodeThatIsBehindTakesNoQueueForNew(t *testing.T) {
+	p := startWithAPI(t)
+	p.Editor().Others = &aheadNodes{missed: func() error {
+		_, err := p.Editor().DeclareQueue(t.Context(), topology.QueueDeclaration{VHost: "/", Name: "q", Durable: true}, auth.System, nil)
+		return err
+	}}
+	if status, said := p.try("guest", "PUT", "/queues/%2F/q", `{"durable":true}`); status != http.StatusNoContent {
+		t.Errorf("%d %s", status, said)
+	}
+}
+
+// TestTheAPIOfANodeThatIsBehindLetsConfirmedMessagesPass before it removes their way out of a deduplicating exchange.
+func TestTheAPIOfANodeThatIsBehindLetsConfirmedMessagesPass(t *testing.T) {
+	for _, path := range []string{"/exchanges/%2F/x", "/bindings/%2F/e/x/e/amq.fanout/k"} {
+		p := startWithAPI(t)
+		p.call("guest", "PUT", "/exchanges/%2F/x", `{"type":"fanout"}`)
+		p.call("guest", "POST", "/bindings/%2F/e/x/e/amq.fanout", `{"routing_key":"k"}`)
+		var waited atomic.Bool
+		e, size := p.Editor(), protocol.Table{{Key: "x-cache-size", Value: int32(10)}}.Raw()
+		e.AwaitRouted = func(context.Context, *topology.Queue) error { waited.Store(true); return nil }
+		e.Others = &aheadNodes{missed: func() error {
+			return errors.Join(
+				e.DeclareExchange(t.Context(), topology.ExchangeDeclaration{VHost: "/", Name: "once", Type: "x-message-deduplication", Arguments: size}, auth.System, nil),
+				e.Bind(t.Context(), topology.BindingRequest{VHost: "/", Source: "once", Destination: "x", ToExchange: true}, auth.System, nil))
+		}}
+		if p.call("guest", "DELETE", path, ""); !waited.Load() {
+			t.Errorf("the deletion of %s has not waited", path)
+		}
+	}
+}
