@@ -11,7 +11,7 @@ import (
 
 // confirms tracks a channel's messages that await a publisher confirm. Numbers begin at 1.
 type confirms struct {
-	lowest  uint64              // everything below is settled
+	lowest  uint64              // everything below is settled, or belongs to an earlier channel
 	settled []uint64            // bitmap of settled numbers, from the word that holds lowest
 	base    uint64              // number of the first bit of settled, a multiple of 64
 	need    map[uint64][]uint64 // groups that have yet to answer, for messages routed to several
@@ -39,7 +39,7 @@ func (w *writer) expect(channel uint16, number uint64, groups []uint64) {
 // confirmed again, and a group that answers twice, as after a leader change, does not count for another group.
 func (w *writer) confirmed(channel uint16, by, first uint64, count uint32) {
 	o := w.channel(channel)
-	if o == nil || o.left || o.earlier(&first, &count) {
+	if o == nil || o.left {
 		return
 	}
 	if o.tx != nil {
@@ -75,19 +75,6 @@ func (c *confirms) plausible(first uint64, count uint32) (last uint64, ok bool) 
 	return last, count > 0 && count < unsettledMost && last < max(c.lowest, c.base+64*uint64(len(c.settled)))+unsettledMost
 }
 
-// earlier trims the messages of an earlier channel with the same number from the range, and reports whether none remain.
-func (o *writerChannel) earlier(first *uint64, count *uint32) bool {
-	if *first > o.base {
-		return false
-	}
-	end := *first + uint64(*count)
-	if end <= o.base+1 {
-		return true
-	}
-	*first, *count = o.base+1, uint32(end-o.base-1)
-	return false
-}
-
 // answer records a group's answer, and reports whether it settles the message.
 func (c *confirms) answer(by, number uint64) bool {
 	left, several := c.need[number]
@@ -108,7 +95,7 @@ func (c *confirms) answer(by, number uint64) bool {
 // refusedPublish records that a queue rejected messages. One rejection is enough for a nack.
 func (w *writer) refusedPublish(channel uint16, by, first uint64, count uint32) {
 	o := w.channel(channel)
-	if o == nil || o.left || o.earlier(&first, &count) {
+	if o == nil || o.left {
 		return
 	}
 	if o.tx != nil {
