@@ -296,3 +296,46 @@ func TestACommitSettlesOnlyWhatItHasReplaced(t *testing.T) {
 		t.Errorf("the input is %+v", m)
 	}
 }
+
+// TestACommitToSeveralGroupsSettlesOnlyWhatItHasReplaced, also if one of them is that of its input.
+func TestACommitToSeveralGroupsSettlesOnlyWhatItHasReplaced(t *testing.T) {
+	c := connect(t, start(t))
+	c.workAcrossGroups(0)
+	c.rollback(1)
+	c.send(1, &protocol.BasicAck{DeliveryTag: 1})
+	c.publish(1, message{key: "in", body: "output"}, message{key: "out"})
+	c.send(1, &protocol.TxCommit{})
+	c.wantClose(1, protocol.CodePreconditionFailed, "PRECONDITION_FAILED - partial tx completion")
+	if _, body, ok := c.get(2, "in", true); !ok || body == "output" {
+		t.Error("the input is gone")
+	}
+}
+
+// TestACommitFailsIfAnyMessageIsRefused, not only its last.
+func TestACommitFailsIfAnyMessageIsRefused(t *testing.T) {
+	c := connect(t, start(t))
+	c.transacting(1)
+	c.full(1, "full", 0, false)
+	c.queue(1, protocol.QueueDeclare{Queue: "q"})
+	c.publish(1, message{key: "full"}, message{key: "q"})
+	c.send(1, &protocol.TxCommit{})
+	c.wantClose(1, protocol.CodePreconditionFailed, "PRECONDITION_FAILED - partial tx completion")
+}
+
+// TestAnAckOfEverythingSparesLaterDeliveries, though they come before its commit.
+func TestAnAckOfEverythingSparesLaterDeliveries(t *testing.T) {
+	c := connect(t, start(t))
+	c.channel(2)
+	c.queue(2, protocol.QueueDeclare{Queue: "q"})
+	c.publish(2, bodies("q", 0, 2)...)
+	c.transacting(1)
+	c.get(1, "q", false)
+	c.send(1, &protocol.BasicAck{Multiple: true})
+	c.get(1, "q", false)
+	c.commit(1)
+	c.send(1, &protocol.ChannelClose{})
+	expect[*protocol.ChannelCloseOk](c, 1)
+	if _, body, _ := c.get(2, "q", true); body != "1" {
+		t.Errorf("the queue has %q", body)
+	}
+}

@@ -63,3 +63,21 @@ func TestAnOldVerdictDeletesNothing(t *testing.T) {
 		}
 	})
 }
+
+// TestAConditionThatNobodyChecksDeletesNothing: the group has lost its leader.
+func TestAConditionThatNobodyChecksDeletesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		n.env.Replicated = true
+		p := n.pipe(0)
+		p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true})
+		want[*protocol.QueueDeclareOk](p)
+		p.flood(1, 3, 0)
+		synctest.Wait()
+		n.refuses.Store(true)
+		p.send(1, &protocol.QueueDelete{Queue: "q", IfEmpty: true})
+		if e := want[*protocol.ChannelClose](p); n.ready("q") != 3 {
+			t.Errorf("%s, and %d messages", e.ReplyText, n.ready("q"))
+		}
+	})
+}
