@@ -327,3 +327,15 @@ func (w *world) changeAtRandom(r *rand.Rand) {
 		}
 	}
 }
+
+// TestNothingNewIsAnsweredThatOtherNodesMayLack: they would confirm its messages and drop them.
+func TestNothingNewIsAnsweredThatOtherNodesMayLack(t *testing.T) {
+	inCluster(t, func(w *world, store *etcdLike) {
+		w.queue("q")
+		store.cutOffAt.Store(w.Catalog().Revision)
+		_, declared := w.declareQueue("new")
+		if bound := w.Bind(ctx, to("x", "q", ""), &actor{}, nil); declared == nil || bound == nil {
+			w.t.Errorf("the declaration ends with %v, the binding with %v", declared, bound)
+		}
+	})
+}

@@ -141,11 +141,25 @@ func TestAnExchangeThatGoesBehindAnEmptiedOneIsDeclaredAnew(t *testing.T) {
 // TestAnEmptiedExchangeIsBoundJustInTime, on a node that has not heard that it is to go.
 func TestAnEmptiedExchangeIsBoundJustInTime(t *testing.T) {
 	w, gone, late := past(t, deeds(t), []string{"declare", "bind auto q"}), to("auto", "q", ""), to("auto", "p", "")
+	sweeper := open(t, &meanwhile{w.memory, func() { w.write(late.edge().key, "{}") }}) // it has to see the binding go
 	_, err := w.memory.Commit(ctx, metaDrop(gone.edge().key), nil)
 	w.must(err)
-	_, err = open(t, &meanwhile{w.memory, func() { w.write(late.edge().key, "{}") }}).PutGlobal(ctx, "next", 1)
+	_, err = sweeper.PutGlobal(ctx, "next", 1)
 	w.must(err)
 	if x := w.vhost().Exchange("auto"); x == nil || x.Unbound() {
 		t.Errorf("left is\n%s", names(w.Catalog()))
+	}
+}
+
+// TestALateDeletionSparesTheNextQueueOfThatName, which another node declares between its plan and its commit.
+func TestALateDeletionSparesTheNextQueueOfThatName(t *testing.T) {
+	w := newWorld(t)
+	old := w.queue("q")
+	late := open(t, &meanwhile{w.memory, func() {
+		w.must(w.DeleteQueue(ctx, "/", "q", old.ID, nil))
+		w.queue("q")
+	}})
+	if w.must(late.DeleteQueue(ctx, "/", "q", old.ID, nil)); w.vhost().Queue("q") == nil {
+		t.Error("the new queue is gone")
 	}
 }
