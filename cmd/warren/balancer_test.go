@@ -145,6 +145,9 @@ func TestBalancers(t *testing.T) {
 		return !slices.ContainsFunc(balancers, func(b *balancer) bool { return !b.hasItsOwn() })
 	}
 	within(t, clusterPatience, "each balancer has its address", eachHasItsOwn)
+	if len(buildFlags) > 0 { // under the race detector two cores cannot carry the full load, and clients would wait for that, not for a balancer
+		n.setPace(20 * pace)
+	}
 	var turn atomic.Uint64
 	n.load(t, func() string { // as names do that have several addresses
 		return addresses[turn.Add(1)%uint64(len(addresses))] + ":5672"

@@ -57,10 +57,18 @@ func newWatch() *watch {
 	w := &watch{over: make(chan struct{})}
 	for i := range watchedQueues {
 		q := &watched{victim: newVictim(fmt.Sprint("watched", i))}
-		q.pace, q.patience = time.NewTicker(pace).C, clusterPatience
+		q.patience = clusterPatience
 		w.watched = append(w.watched, q)
 	}
+	w.setPace(pace)
 	return w
+}
+
+// setPace sets the time between two messages to a queue. Call it before load.
+func (w *watch) setPace(d time.Duration) {
+	for _, q := range w.watched {
+		q.pace = time.Tick(d)
+	}
 }
 
 func (w *watch) names() (names []string) {
