@@ -305,8 +305,8 @@ func (n *Node) control(ctx context.Context) error {
 			once.Do(func() { close(some) })
 		}
 	})
+	n.undo = append(n.undo, n.current.start(ctx)) // not ended by Rest: clients are served for seconds after it
 	n.runs.Go(func() { c.Run(running) })
-	n.runs.Go(func() { n.current.run(running) })
 	n.runs.Go(func() { n.keepMarks(running) })
 	n.runs.Go(func() { n.watchLeases(running) })
 	n.runs.Go(func() { n.chooseMember(running) })

@@ -21,6 +21,7 @@ type current struct {
 	node       *Node
 	rights     *rights.Rights
 	running    context.Context // of run, which makes all calls of rights.Ask
+	runs       sync.WaitGroup  // run, and what it starts
 	again      chan struct{}   // capacity 1: ask immediately
 	asking     sync.Mutex      // one request to etcd at a time
 	probing    sync.Mutex      // one probe at a time
@@ -118,13 +119,24 @@ func (c *current) soon() {
 	}
 }
 
+// start keeps renewing the right until stop is called.
+func (c *current) start(ctx context.Context) (stop func() error) {
+	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	c.runs.Go(func() { c.run(running) })
+	return func() error {
+		cancel()
+		c.runs.Wait()
+		return nil
+	}
+}
+
 // run keeps renewing the right until ctx ends.
 func (c *current) run(ctx context.Context) {
 	c.running = ctx
 	every := time.NewTicker(askEvery)
 	defer every.Stop()
 	probed, unsure := sinceBoot(), sinceBoot()
-	c.node.runs.Go(func() { c.catchUp(ctx) })
+	c.runs.Go(func() { c.catchUp(ctx) })
 	for {
 		c.rights.Ask()
 		select {
@@ -138,18 +150,18 @@ func (c *current) run(ctx context.Context) {
 			c.told.Store(false)
 		} else {
 			unsure = sinceBoot()
-			c.node.runs.Go(func() { c.askEtcd(ctx) })
+			c.runs.Go(func() { c.askEtcd(ctx) })
 		}
 		if sinceBoot()-unsure > askingTime && c.node.registry.View().Asking[c.node.Self.ID] {
-			c.node.runs.Go(func() { c.stopAsking(ctx) })
+			c.runs.Go(func() { c.stopAsking(ctx) })
 		}
 		if !sure && c.unanswered.Load() && c.on() {
 			c.askNodes()
 		}
 		if now := sinceBoot(); !sure || now-probed >= probeEvery {
 			probed = now
-			c.node.runs.Go(func() { c.probeEtcd(ctx) })
-			c.node.runs.Go(func() { c.node.metadata.settleAll(ctx) })
+			c.runs.Go(func() { c.probeEtcd(ctx) })
+			c.runs.Go(func() { c.node.metadata.settleAll(ctx) })
 		}
 	}
 }

@@ -23,7 +23,7 @@ const (
 // rejoin implements rights.Env.Rejoin.
 func (c *current) rejoin(done func()) {
 	n := c.node
-	n.runs.Go(func() {
+	c.runs.Go(func() {
 		defer done()
 		asking, cancel := context.WithTimeout(c.running, rejoinTime)
 		defer cancel()
