@@ -216,3 +216,14 @@ func (e *ended) keepsAMessage(t *testing.T) {
 		t.Errorf("the queue has %q", body)
 	}
 }
+
+// TestAnExpiredQueueThatIsUsedAndPutAgainStays, as one that is declared again.
+func TestAnExpiredQueueThatIsUsedAndPutAgainStays(t *testing.T) {
+	e := newEnded(t, false)
+	e.revive(t)
+	tag := e.client.consume(2, protocol.BasicConsume{Queue: "q"})
+	(&payer{t: t, Broker: e.Broker}).call("guest", "PUT", "/queues/%2F/q", `{"arguments":{"x-expires":60000}}`)
+	e.client.send(2, &protocol.BasicCancel{ConsumerTag: tag})
+	expect[*protocol.BasicCancelOk](e.client, 2)
+	e.keepsAMessage(t)
+}

@@ -25,14 +25,21 @@ func (b *Broker) redeclare(ctx context.Context, q *topology.Queue) (ended bool, 
 	ctx, cancel := context.WithTimeout(ctx, revisitTime)
 	defer cancel()
 	b.renewLease(ctx, q)
+	consumed := false
 	for next := time.Tick(revisitPause); b.editor.Catalog().QueueByID(q.ID) != nil; {
 		c, known := b.askQueue(ctx, q)
-		if !known && ctx.Err() == nil || known && !c.Absent && (!c.Doomed || c.Consumers > 0) {
+		if !known && ctx.Err() == nil || known && !c.Absent && !c.Doomed {
 			return b.editor.Catalog().QueueByID(q.ID) == nil, nil
+		}
+		if known {
+			consumed = c.Consumers > 0
 		}
 		select {
 		case <-next:
 		case <-ctx.Done():
+			if consumed { // the consumers' node is unreachable, but not yet declared dead
+				return b.editor.Catalog().QueueByID(q.ID) == nil, nil
+			}
 			return false, topology.Unanswered(q.VHost, q.Name)
 		}
 	}
