@@ -37,11 +37,12 @@ const lateEvery = time.Second
 
 // removeLate deletes a queue that could not be deleted when it ended, as soon as the store accepts changes. Until then its name exists, and
 // a message for it recreates it, empty and with nothing to end it again. If it has a consumer again it stays, and ends with that consumer.
-// It also stays if a new leader serves it, which knows nothing of this removal and lets clients declare it.
+// Once another node leads, the queue is left to that one, which lets clients declare it when an attempt in flight is over.
 func (b *Broker) removeLate(q *topology.Queue) {
 	for next := time.Tick(lateEvery); b.await(next); {
 		counts, known := b.askQueue(b.running, q)
-		if counts.Consumers > 0 || known && !counts.Absent && !counts.Doomed {
+		leading := b.groups.links.Stays(q.Group) || b.groups.links.Leading(q.Group)
+		if counts.Consumers > 0 || known && (!leading || !counts.Absent && !counts.Doomed) {
 			if g := b.groups.at(q.Group); g != nil {
 				g.Stays(queue.ID(q.ID))
 			}

@@ -30,10 +30,13 @@ func (g *Group) noteEnds() {
 }
 
 // completeEnds removes the metadata of queues that deleted themselves under earlier leaders, unless a message has revived them. Sessions
-// that repeat their request are answered once the removal is done.
+// that repeat their request are answered once the removal is done. Revived or not, they are doomed for as long as an earlier leader's last
+// attempt may take.
 func (g *Group) completeEnds() {
 	g.following.Lock()
 	for id := range g.ends {
+		g.dooms[id]++
+		time.AfterFunc(deleteTime, func() { g.Stays(id) })
 		if _, back := g.set.Config(id); back {
 			delete(g.ends, id)
 		}
@@ -51,24 +54,26 @@ func (g *Group) completeEnds() {
 type stage uint8
 
 const (
-	removing stage = iota + 1 // the first attempt is in progress
-	overdue                   // it failed and is being retried; a message revives the queue meanwhile
+	removing stage = iota + 1 // the first attempt is in progress; during later ones a message revives the queue
 	deleting                  // a client has deleted the queue, and its node removes the metadata
 )
 
-// setEndStage records the stage of a queue while the Catalog has it, and reports whether it does.
+// setEndStage records the stage of a queue while the Catalog has it, and reports whether it does. Each removal that begins dooms the queue
+// until one call of Stays.
 func (g *Group) setEndStage(id queue.ID, s stage) bool {
 	g.following.Lock()
 	defer g.following.Unlock()
 	if c := g.hooks.Catalog(); c != nil && g.own(c, id) != nil {
-		g.ending[id] = s
+		if g.ending[id] = s; s == removing {
+			g.dooms[id]++
+		}
 		return true
 	}
 	delete(g.ending, id)
 	return false
 }
 
-// deleteTime exceeds the time for which a node tries to remove the metadata of a queue that its client has deleted.
+// deleteTime exceeds the time of one attempt to remove the metadata of a queue.
 const deleteTime = 6 * time.Second
 
 // deleted prevents the revival of a queue that a client has deleted, possibly with if-empty or if-unused: any message it accepted would be
@@ -102,8 +107,14 @@ func (g *Group) clearEndStage(id queue.ID, s stage) bool {
 	return true
 }
 
-// Stays notifies the group that the removal of a revived queue has been abandoned.
-func (g *Group) Stays(id queue.ID) { g.clearEndStage(id, overdue) }
+// Stays notifies the group that one removal of a queue that ended has been abandoned.
+func (g *Group) Stays(id queue.ID) {
+	g.following.Lock()
+	defer g.following.Unlock()
+	if g.dooms[id]--; g.dooms[id] <= 0 {
+		delete(g.dooms, id)
+	}
+}
 
 // Counts returns the counts of a queue, including whether it is absent or about to be deleted. Only on the goroutine that owns the machine.
 func (g *Group) Counts(id queue.ID) queue.Counts {
@@ -111,6 +122,6 @@ func (g *Group) Counts(id queue.ID) queue.Counts {
 	g.following.Lock()
 	defer g.following.Unlock()
 	c.Absent = !there || g.ending[id] == removing
-	c.Doomed = g.ending[id] == overdue // with consumers too: an attempt may be under way, until Stays
+	c.Doomed = g.dooms[id] > 0 // with consumers too: an attempt may be under way, until Stays
 	return c
 }

@@ -133,3 +133,61 @@ func TestANewLeaderLeavesADeletedQueueDeleted(t *testing.T) {
 		}
 	})
 }
+
+// newAutoDelete declares an auto-delete queue.
+func newAutoDelete(t *testing.T) (*world, *topology.Queue) {
+	w := newWorld(t)
+	synctest.Wait() // it leads
+	q := w.declareAs(topology.QueueDeclaration{VHost: "/", Name: "q", AutoDelete: true})
+	w.group.Follow([]topology.QueueChange{{After: q}})
+	synctest.Wait()
+	return w, q
+}
+
+// endAndRevive lets an auto-delete queue lose its consumer, fails the removal if this member makes one, and brings the queue back.
+func (w *world) endAndRevive(q *topology.Queue, leading bool) {
+	w.propose(&queue.Attach{Queue: queue.ID(q.ID), Consumer: 1, Request: 1, Window: 1 << 20})
+	w.propose(&queue.Detach{Consumer: 1})
+	if leading {
+		(<-w.gone)()
+	}
+	w.propose(declare(q))
+	synctest.Wait()
+}
+
+// TestAQueueIsDoomedUntilEveryRemovalIsGivenUp: each time that it ends starts one.
+func TestAQueueIsDoomedUntilEveryRemovalIsGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, q := newAutoDelete(t)
+		w.endAndRevive(q, true)
+		w.endAndRevive(q, true)
+		for _, left := range []int{1, 0} {
+			w.group.Stays(queue.ID(q.ID))
+			if c := w.counts(q); c != (queue.Counts{Doomed: left > 0}) {
+				t.Errorf("%d removals are left: %+v", left, c)
+			}
+		}
+	})
+}
+
+// TestANewLeaderOutwaitsTheRemovalOfARevivedQueue, which the earlier leader may have in flight. The queue takes messages meanwhile.
+func TestANewLeaderOutwaitsTheRemovalOfARevivedQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, q := newAutoDelete(t)
+		w.onMachine(func(*queue.Set) {
+			w.inboxes.Guard(openGate{})
+			w.host.machine.Lead(false)
+		})
+		w.endAndRevive(q, false)
+		w.onMachine(func(*queue.Set) { w.host.machine.Lead(true) })
+		w.publish(1, q.ID, "a")
+		if c := w.counts(q); c != (queue.Counts{Ready: 1, Doomed: true}) {
+			t.Errorf("at first: %+v", c)
+		}
+		time.Sleep(deleteTime)
+		synctest.Wait()
+		if c := w.counts(q); c != (queue.Counts{Ready: 1}) {
+			t.Errorf("nobody has removed it: %+v", c)
+		}
+	})
+}

@@ -33,6 +33,7 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 		if c.Before != nil && (c.After == nil || c.After.ID != c.Before.ID) {
 			delete(g.ends, queue.ID(c.Before.ID))
 			delete(g.ending, queue.ID(c.Before.ID))
+			delete(g.dooms, queue.ID(c.Before.ID))
 		}
 		switch {
 		case c.After == nil:

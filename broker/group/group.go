@@ -91,6 +91,7 @@ type Group struct {
 	ends   map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
 	enders map[queue.SessionKey]bool     // the sessions that caused those deletions under an earlier leader
 	ending map[queue.ID]stage            // queues whose metadata this member knows to be in removal; guarded by following
+	dooms  map[queue.ID]int              // how many removals may still hit a queue that has ended; guarded by following
 
 	vhostless map[queue.ID]bool // queues of deleted vhosts, see letters.go
 	dropping  atomic.Bool       // a vhost has been deleted
@@ -115,7 +116,7 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	g.Flight.Resize(flightBytes)
 	g.held = map[queue.SessionKey][]Event{}
 	g.ends, g.enders = map[queue.ID]queue.SessionKey{}, map[queue.SessionKey]bool{}
-	g.ending = map[queue.ID]stage{}
+	g.ending, g.dooms = map[queue.ID]stage{}, map[queue.ID]int{}
 	g.set = queue.NewSet(func(index uint64, bytes int64) { g.debts = append(g.debts, liveBytesDelta{index, bytes}) })
 	g.set.Deleted = g.deleted
 	if hooks.Deaths != nil {

@@ -75,7 +75,7 @@ func (g *Group) gone(id queue.ID) {
 	g.ended = true
 	g.setEndStage(id, removing)
 	g.hooks.QueueGone(id, func() {
-		g.setEndStage(id, overdue)
+		g.clearEndStage(id, removing)
 		_ = g.log.Do(func() { // a closed log has no sessions to answer
 			if g.leaving--; g.leaving == 0 {
 				g.releaseHeld()

@@ -1,0 +1,55 @@
+package broker
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// heldChanges keeps a node's changes of the metadata in flight until it is closed.
+type heldChanges chan struct{}
+
+// Newest implements topology.Others.
+func (h heldChanges) Newest(ctx context.Context) error {
+	select {
+	case <-h:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Spread implements topology.Others.
+func (heldChanges) Spread(context.Context, int64, bool) error { return nil }
+
+// TestAFormerLeaderRemovesNoQueueThatWasDeclaredAgain, though it was trying to when the leader changed.
+func TestAFormerLeaderRemovesNoQueueThatWasDeclaredAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, ask := withHistory(t, func(span time.Duration) { time.Sleep(span) })
+		const expiring = `{"durable": true, "arguments": {"x-expires": 60000}}`
+		publish := func(body string) {
+			ask(http.MethodPost, "exchanges/%2F/amq.default/publish", `{"routing_key": "e", "properties": {}, "payload": "`+body+`", "payload_encoding": "string"}`, http.StatusOK)
+		}
+		held := make(heldChanges)
+		s.brokers[0].editor.Others, s.brokers[1].editor.Others = held, held
+		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusCreated)
+		time.Sleep(71 * time.Second)
+		if !s.brokers[0].RemovesLate() && !s.brokers[1].RemovesLate() {
+			t.Fatal("no removal is pending")
+		}
+		publish("revives")
+		for i := range s.logs {
+			s.logs[i].elect(3)
+		}
+		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusNoContent)
+		publish("confirmed")
+		close(held)
+		time.Sleep(10 * time.Second)
+		if said := ask(http.MethodGet, "queues/%2F/e/messages", "", http.StatusOK); !strings.Contains(said, `"confirmed"`) {
+			t.Error(said)
+		}
+	})
+}
