@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 
-	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -26,10 +25,13 @@ func (b *Broker) dropPreviousLife(ctx context.Context) {
 		if err := b.editor.DeleteQueues(ctx, vhost, ids, nil); err != nil {
 			b.config.Logger.Error().Err(err).Int("queues", len(ids)).Msg("queues that went with this node could not be deleted; that is tried again")
 			b.editor.DeleteLater(vhost, ids)
+			for _, id := range ids {
+				b.groups.former.Store(id, true)
+			}
 		}
 	}
 	for _, q := range behind {
-		if err := b.editor.DeleteExchange(ctx, q.VHost, q.Name, false, auth.System, nil); err != nil {
+		if err := b.editor.DeleteExchangeOf(ctx, q); err != nil {
 			b.config.Logger.Error().Err(err).Str("exchange", q.Name).Msg("an exchange that went with this node could not be deleted: it goes with the node's old lease")
 		}
 	}

@@ -32,6 +32,7 @@ type groups struct {
 	alive     atomic.Pointer[map[uint64]uint64]
 	losses    sync.Map // the last connection loss of each node, by node id
 	replayed  sync.Map // this node's recent replays, by replayKey
+	former    sync.Map // the ids of the queues of an earlier life that could not be deleted at the start
 	start     openParams
 	closing   atomic.Bool  // the broker is stopping
 	followed  atomic.Int64 // revision of the last change passed to the groups. The Catalog shows it before its commands are proposed

@@ -96,10 +96,10 @@ func (g *groups) counts(of *group.Group, s *queue.Set, id queue.ID) queue.Counts
 	return c
 }
 
-// losesOwner reports whether a transient queue is about to end with this cluster node, or with its connection.
+// losesOwner reports whether a transient queue is about to end with this cluster node, an earlier life of it, or its connection.
 func (g *groups) losesOwner(id queue.ID) bool {
-	if g.cluster == nil {
-		return false
+	if _, former := g.former.Load(uint64(id)); former || g.cluster == nil {
+		return former
 	}
 	q := g.env.Catalog().QueueByID(uint64(id))
 	return g.closing.Load() || q != nil && q.Exclusive && session.Ends(g.start.inboxes, q.Owner.Session)

@@ -177,3 +177,15 @@ func (e *Editor) DeleteExchange(ctx context.Context, vhost, name string, ifUnuse
 		return r.txn, nil
 	})
 }
+
+// DeleteExchangeOf removes the exchange that a hidden queue belongs to. A later exchange of the same name stays.
+func (e *Editor) DeleteExchangeOf(ctx context.Context, memory *Queue) error {
+	return e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
+		v := c.VHost(memory.VHost)
+		r := e.removalIn(c, v)
+		if x := v.Exchange(memory.Name); x != nil && x.Memory != nil && x.Memory.ID == memory.ID {
+			r.exchange(x)
+		}
+		return r.txn, nil
+	})
+}
