@@ -66,3 +66,27 @@ func TestTheAPIOfANodeThatIsBehindLetsConfirmedMessagesPass(t *testing.T) {
 		}
 	}
 }
+
+// TestTheAPIOfANodeThatIsBehindFindsWhatItIsToRemove, or says that it cannot know: a 404 would say that it is gone.
+func TestTheAPIOfANodeThatIsBehindFindsWhatItIsToRemove(t *testing.T) {
+	p := startWithAPI(t)
+	e := p.Editor()
+	declare := func() error {
+		_, err := e.DeclareQueue(t.Context(), topology.QueueDeclaration{VHost: "/", Name: "q", Durable: true}, auth.System, nil)
+		return errors.Join(err,
+			e.DeclareExchange(t.Context(), topology.ExchangeDeclaration{VHost: "/", Name: "x", Type: "fanout"}, auth.System, nil),
+			e.Bind(t.Context(), topology.BindingRequest{VHost: "/", Source: "x", Destination: "q", Key: "k"}, auth.System, nil))
+	}
+	for _, path := range []string{"/queues/%2F/q", "/queues/%2F/q/contents", "/exchanges/%2F/x", "/bindings/%2F/e/x/q/q/k"} {
+		e.Others = &aheadNodes{missed: func() error { return errors.New("cut off") }}
+		if status, said := p.try("guest", "DELETE", path, ""); status != http.StatusServiceUnavailable {
+			t.Errorf("%s, cut off: %d %s", path, status, said)
+		}
+		e.Others = &aheadNodes{missed: declare}
+		if status, said := p.try("guest", "DELETE", path, ""); status != http.StatusNoContent {
+			t.Errorf("%s: %d %s", path, status, said)
+		}
+		p.try("guest", "DELETE", "/queues/%2F/q", "")
+		p.try("guest", "DELETE", "/exchanges/%2F/x", "")
+	}
+}

@@ -176,8 +176,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	r.URL.RawQuery = api.Escaped(r.URL.RawQuery)
 	q := &request{&api.Request{HTTP: r, Writer: w, Values: values, BodyMax: s.BodyMax, Budgets: s.budgets, Handovers: &s.handovers}, s}
 	defer q.Release()
+	behind := q.catchUp()
 	if f := q.authorise(route); f != nil {
-		f.Send(w)
+		unlessBehind(f, behind).Send(w)
 		return
 	}
 	if by := q.awaitRateLimit(); by != nil {
@@ -206,8 +207,25 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		if f == api.ErrInternal {
 			s.Logger.Error().Err(err).Str("method", r.Method).Str("path", r.URL.Path).Msg("a request failed")
 		}
-		f.Send(w)
+		unlessBehind(f, behind).Send(w)
 	}
+}
+
+// catchUp brings the Catalog up to date before a change in a vhost is prepared from it. The request goes on after an error: it may need no
+// change of the metadata.
+func (q *request) catchUp() error {
+	if _, inVHost := q.Values["vhost"]; !inVHost || q.HTTP.Method == http.MethodGet || q.HTTP.Method == http.MethodHead {
+		return nil
+	}
+	return q.Editor.CatchUp(q.HTTP.Context())
+}
+
+// unlessBehind returns f, unless it says that something does not exist and the node could not catch up.
+func unlessBehind(f *api.Failure, behind error) *api.Failure {
+	if behind != nil && (f.Status == http.StatusNotFound || f == api.ErrNoVHost) {
+		return api.AsFailure(behind)
+	}
+	return f
 }
 
 // After the response, the unread rest of the request body is discarded, up to this size and time. Otherwise a client that is still sending
