@@ -3,6 +3,8 @@ package session
 import (
 	"context"
 	"errors"
+	"iter"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,4 +69,57 @@ func TestANodeThatIsBehindLetsConfirmedMessagesPass(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestANodeThatIsBehindChecksTheNewestPermissions before it takes messages out of a queue.
+func TestANodeThatIsBehindChecksTheNewestPermissions(t *testing.T) {
+	for _, m := range []protocol.Method{&protocol.QueueDelete{Queue: "late"}, &protocol.QueuePurge{Queue: "late"}, &protocol.BasicGet{Queue: "late"}} {
+		t.Run(m.ID().String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				n.declareLate()
+				n.env.MayRoute = func(<-chan struct{}) bool {
+					_, err := n.editor.PutPermission(t.Context(), "/", "guest", "other", "other", "other")
+					return err == nil
+				}
+				p := n.pipe(0)
+				p.send(1, m)
+				if closed := want[*protocol.ChannelClose](p); closed.ReplyCode != protocol.CodeAccessRefused {
+					t.Error(closed)
+				}
+			})
+		})
+	}
+}
+
+// ownersAsked are groups that record the queues whose end is awaited.
+type ownersAsked struct {
+	Groups
+	queues []*topology.Queue
+}
+
+// AwaitOwners implements Groups.
+func (o *ownersAsked) AwaitOwners(queues iter.Seq[*topology.Queue], _ <-chan struct{}) {
+	o.queues = slices.AppendSeq(o.queues, queues)
+}
+
+// TestANodeThatIsBehindTakesNoExchangeForNew: it may be about to go with its last queue.
+func TestANodeThatIsBehindTakesNoExchangeForNew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		asked := &ownersAsked{Groups: n.env.Groups}
+		n.env.Groups = asked
+		p, elsewhere := n.pipe(0), n.pipe(0)
+		declare := &protocol.ExchangeDeclare{Exchange: "x", Type: "fanout", AutoDelete: true}
+		n.editor.Others = &aheadOthers{missed: func() {
+			elsewhere.send(1, declare, &protocol.QueueDeclare{Queue: "q", Exclusive: true, NoWait: true}, &protocol.QueueBind{Queue: "q", Exchange: "x"})
+			want[*protocol.ExchangeDeclareOk](elsewhere)
+			want[*protocol.QueueBindOk](elsewhere)
+		}}
+		p.send(1, declare)
+		want[*protocol.ExchangeDeclareOk](p)
+		if len(asked.queues) != 1 {
+			t.Errorf("%d queues were awaited", len(asked.queues))
+		}
+	})
 }

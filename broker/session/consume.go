@@ -26,7 +26,7 @@ func (r *reader) readable(c *channel, given string, id protocol.MethodID) *topol
 func (r *reader) mayRead(c *channel, given string) (*topology.Queue, *protocol.Error) {
 	name, refusal := c.nameOf(given)
 	if refusal == nil {
-		refusal = r.principal.Authorize(r.catalog(), r.vhost, topology.Read, "queue", name)
+		refusal = r.principal.Authorize(r.catalogFor(name), r.vhost, topology.Read, "queue", name)
 	}
 	if refusal != nil {
 		return nil, refusal
@@ -156,7 +156,7 @@ func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
 	name, refusal := c.nameOf(m.Queue)
 	name = topology.CleanName(name) // first, so that the permission check uses the deleted queue's name
 	if refusal == nil {
-		refusal = r.principal.Authorize(r.catalog(), r.vhost, topology.Configure, "queue", name)
+		refusal = r.principal.Authorize(r.catalogFor(name), r.vhost, topology.Configure, "queue", name)
 	}
 	if refusal != nil {
 		r.fail(c, refusal, m.ID())

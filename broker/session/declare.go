@@ -53,6 +53,9 @@ func (r *reader) exchangeDeclare(c *channel, m *protocol.ExchangeDeclare) {
 		r.exchangePassive(c, m)
 		return
 	}
+	if m.AutoDelete && !r.mayChange(c, m.ID()) {
+		return
+	}
 	d := topology.ExchangeDeclaration{
 		VHost: r.vhost, Name: m.Exchange, Type: m.Type, Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal,
 		Arguments: m.Arguments,
@@ -282,12 +285,7 @@ func (r *reader) own(q *topology.Queue) {
 
 // find returns a queue that the connection may use, or an error if it does not exist or is exclusive to another connection.
 func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
-	q := r.queue(name)
-	if q == nil || !q.Exclusive || q.Owner != r.owner() { // otherwise no other node can have deleted or declared it
-		r.catchUp()
-		q = r.queue(name)
-	}
-	switch {
+	switch q := r.catalogFor(name).VHost(r.vhost).Queue(name); {
 	case q != nil:
 		return q, q.Locked(r.owner())
 	case r.catchUp():
@@ -297,12 +295,20 @@ func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
 	}
 }
 
+// catalogFor returns the Catalog by which a request for a queue is checked, after an attempt to catch up.
+func (r *reader) catalogFor(name string) *topology.Catalog {
+	if q := r.queue(name); q == nil || !q.Exclusive || q.Owner != r.owner() { // otherwise no other node can have deleted or declared it
+		r.catchUp()
+	}
+	return r.catalog()
+}
+
 // queue looks a queue up in the Catalog. It returns nil if there is none.
 func (r *reader) queue(name string) *topology.Queue { return r.catalog().VHost(r.vhost).Queue(name) }
 
 func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 	name := topology.CleanName(m.Queue)
-	refusal := r.principal.AuthorizeAny(r.catalog(), r.vhost, "queue", name)
+	refusal := r.principal.AuthorizeAny(r.catalogFor(name), r.vhost, "queue", name)
 	var q *topology.Queue
 	if refusal == nil {
 		q, refusal = r.find(name)
