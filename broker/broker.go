@@ -378,6 +378,9 @@ func (b *Broker) Close() error {
 		_ = b.management.Close()
 	}
 	b.registry.Close(shutdown())
+	if c := b.config.Cluster; c != nil && c.Dismissed != nil {
+		c.Dismissed()
+	}
 	b.waitForSessions()
 	if env := b.env.Load(); env != nil { // otherwise the start failed before the groups were opened
 		if b.accountant != nil {

@@ -66,6 +66,8 @@ type Cluster struct {
 	LeaderLocator string
 	// Picture reports whether this node's metadata is fresh enough to route by. Nil: it always is.
 	Picture Picture
+	// Dismissed, if not nil, is called by Close once clients can publish no more. Picture need not be kept fresh from then on.
+	Dismissed func()
 	// Others are the other nodes that change the metadata. Nil: changes do not wait for them.
 	Others topology.Others
 	// CaughtUp calls done once, as soon as this node has all metadata that existed at the time of the call. Nil: it always has.

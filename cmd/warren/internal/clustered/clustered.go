@@ -305,7 +305,8 @@ func (n *Node) control(ctx context.Context) error {
 			once.Do(func() { close(some) })
 		}
 	})
-	n.undo = append(n.undo, n.current.start(ctx)) // not ended by Rest: clients are served for seconds after it
+	n.current.start(ctx)
+	n.undo = append(n.undo, n.current.close)
 	n.runs.Go(func() { c.Run(running) })
 	n.runs.Go(func() { n.keepMarks(running) })
 	n.runs.Go(func() { n.watchLeases(running) })
@@ -378,6 +379,7 @@ func (n *Node) Configure(c *broker.Config) {
 		Peers: lane{n.network, transport.Calls}, Aside: lane{n.network, transport.Asks}, Nodes: n.clusterAPI(), Groups: layout(v), FirstSession: n.Self.Life,
 		Size: n.size, Want: n.want, Picture: n.current, Others: n.metadata, CaughtUp: n.current.caughtUp, Member: member{n.host, n}, Release: n.host.Release,
 		Leader: func(group uint64) uint64 { _, _, leader := n.host.Members(group); return leader }, Reachable: n.living.reachable,
+		Dismissed: n.current.stop,
 	}
 }
 

@@ -20,14 +20,15 @@ import (
 type current struct {
 	node       *Node
 	rights     *rights.Rights
-	running    context.Context // of run, which makes all calls of rights.Ask
-	runs       sync.WaitGroup  // run, and what it starts
-	again      chan struct{}   // capacity 1: ask immediately
-	asking     sync.Mutex      // one request to etcd at a time
-	probing    sync.Mutex      // one probe at a time
-	allowed    time.Duration   // how long etcd has for the next probe; guarded by probing
-	unanswered atomic.Bool     // etcd has not answered the last probe
-	told       atomic.Bool     // the refusal of messages was logged
+	running    context.Context    // of run, which makes all calls of rights.Ask
+	runs       sync.WaitGroup     // run, and what it starts
+	stop       context.CancelFunc // ends run
+	again      chan struct{}      // capacity 1: ask immediately
+	asking     sync.Mutex         // one request to etcd at a time
+	probing    sync.Mutex         // one probe at a time
+	allowed    time.Duration      // how long etcd has for the next probe; guarded by probing
+	unanswered atomic.Bool        // etcd has not answered the last probe
+	told       atomic.Bool        // the refusal of messages was logged
 
 	mu     sync.Mutex               // guards what follows
 	askers map[uint64]bool          // nodes that ask etcd for the right, in the last view
@@ -119,15 +120,17 @@ func (c *current) soon() {
 	}
 }
 
-// start keeps renewing the right until stop is called.
-func (c *current) start(ctx context.Context) (stop func() error) {
-	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	c.runs.Go(func() { c.run(running) })
-	return func() error {
-		cancel()
-		c.runs.Wait()
-		return nil
-	}
+// start keeps renewing the right until the broker has dismissed its clients, which can be seconds after Node.Rest. Not for longer: once
+// the node is gone, changes on other nodes wait until its last right has ended.
+func (c *current) start(ctx context.Context) {
+	ctx, c.stop = context.WithCancel(context.WithoutCancel(ctx))
+	c.runs.Go(func() { c.run(ctx) })
+}
+
+func (c *current) close() error {
+	c.stop()
+	c.runs.Wait()
+	return nil
 }
 
 // run keeps renewing the right until ctx ends.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/cluster/rights"
 	"github.com/warrenmq/warren/store"
@@ -29,6 +30,15 @@ func TestAStoppingNodeKeepsItsRightToRoute(t *testing.T) {
 	for tick := time.Tick(askEvery); !n.current.rights.HoldsFor(max(lapsed-sinceBoot(), askEvery)); <-tick {
 		if sinceBoot() > lapsed+20*rights.Lasts {
 			t.Fatal("the right is not renewed")
+		}
+	}
+
+	var c broker.Config
+	n.Configure(&c)
+	c.Cluster.Dismissed()
+	for tick := time.Tick(askEvery); n.current.rights.Holds(); <-tick {
+		if sinceBoot() > lapsed+40*rights.Lasts {
+			t.Fatal("the right is renewed without clients")
 		}
 	}
 }
