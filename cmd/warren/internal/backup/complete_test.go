@@ -3,11 +3,14 @@ package backup
 import (
 	"bytes"
 	"errors"
+	"io"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/store"
+	"github.com/warrenmq/warren/store/meta"
 )
 
 // TestNoCopyIsTakenThatMayLackWhatWasConfirmed: nodes 1 and 2 answer.
@@ -57,4 +60,33 @@ func TestASourceAdmitsThatItHasWrittenTooSoon(t *testing.T) {
 		t.Error(held, err)
 	}
 	must(t, errors.Join(source.Close(), s.Close()))
+}
+
+// watched is a node that notes whether its last snapshot was taken under a hold.
+type watched struct {
+	directory
+	held bool
+}
+
+func (w *watched) Hold(most time.Duration) error {
+	w.held = most > 0
+	return w.directory.Hold(most)
+}
+
+// TestTheOnlyNodeOfAClusterIsHeld: it reads the metadata after its snapshot. In between, a message could move and its old queue be deleted.
+// A single broker has both in the snapshot, and goes on writing.
+func TestTheOnlyNodeOfAClusterIsHeld(t *testing.T) {
+	s, err := store.Open(t.TempDir(), store.Options{})
+	must(t, err)
+	for _, inCluster := range []bool{false, true} {
+		var n watched
+		n.Store, n.Status = s, func() []raftlog.Status { return nil }
+		if inCluster {
+			n.Cluster = func() ([]uint64, []meta.KV, error) { return nil, nil, nil }
+		}
+		if _, err := Gather([]Node{&n}, io.Discard, nothing); err != nil || n.held != inCluster {
+			t.Errorf("in a cluster: %t, held: %t, %v", inCluster, n.held, err)
+		}
+	}
+	must(t, s.Close())
 }

@@ -97,7 +97,7 @@ func snapshotGroups(nodes []Node) (there []Node, shown []Shown, from map[uint64]
 func snapshotAll(nodes []Node) (there []Node, shown []Shown, absent, err error) {
 	tries := holds
 	if len(nodes) == 1 {
-		tries = []time.Duration{0} // a single snapshot is consistent without a hold
+		tries = append([]time.Duration{0}, holds...) // a single broker needs no hold
 	}
 	for _, most := range tries {
 		shown, failed, held := trySnapshot(nodes, most)

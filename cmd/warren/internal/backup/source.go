@@ -76,7 +76,7 @@ var errOver = errors.New("the backup was given up: nothing was read for too long
 
 // Hold begins a backup, and suspends writes to the logs of the node's groups until LetGo, or for most. With 0, writes continue.
 func (s *Source) Hold(name string, most time.Duration) error {
-	t := &activeBackup{letGo: func() bool { return true }}
+	t := &activeBackup{letGo: func() bool { return s.Cluster == nil }}
 	t.mu.Lock() // calls for this backup wait until the node is held; others do not
 	defer t.mu.Unlock()
 	if err := s.begin(name, t); err != nil {
@@ -171,7 +171,8 @@ func (s *Source) showAll(t *activeBackup, shown *Shown) (err error) {
 	return nil
 }
 
-// LetGo resumes writes. It returns false if the hold had already ended.
+// LetGo resumes writes. It returns false if the hold had already ended, or if a node of a cluster had none: its metadata are not part of
+// the snapshot.
 func (s *Source) LetGo(name string) (held bool, err error) {
 	err = s.use(name, func(t *activeBackup) error {
 		held = t.letGo()
