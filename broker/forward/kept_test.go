@@ -8,8 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -91,4 +93,31 @@ func TestAFailedReadIsRepeated(t *testing.T) {
 			t.Error("the letters stay in their outbox")
 		}
 	})
+}
+
+// TestALetterIsRetriedWhereItWasRefused, and only there.
+func TestALetterIsRetriedWhereItWasRefused(t *testing.T) {
+	f, id := outboxOf(t, &narrow{})
+	o := f.queues[id]
+	route := &routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: []queue.ID{10}}, {Group: 2, Queues: []queue.ID{20}}}}
+	o.flight[1] = letter{parts: f.partsOf(route, o, 1), keep: true}
+	f.answered(&group.Event{Group: 2, Effect: queue.Effect{Kind: queue.Refuse, To: o.key, Number: 1, Count: 1}})
+	f.confirmed(id, 1, 1)
+	if parts := f.partsOf(route, o, 1); len(parts) != 1 || parts[0].group != 2 {
+		t.Errorf("it is sent to %+v", parts)
+	}
+}
+
+// unreachable is groups to which there is no way.
+type unreachable struct{}
+
+func (unreachable) Handle(uint64) (dispatch.Handle, error) { return nil, oplog.ErrClosed }
+
+// TestLettersWaitForAWayToTheirGroup, which may not be open yet.
+func TestLettersWaitForAWayToTheirGroup(t *testing.T) {
+	f, id := outboxOf(t, unreachable{})
+	f.goOn()
+	if o := f.queues[id]; len(o.done) > 0 || len(o.stuck) != letters {
+		t.Errorf("settled: %v; %d are to be retried", o.done, len(o.stuck))
+	}
 }
