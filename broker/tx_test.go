@@ -339,3 +339,37 @@ func TestAnAckOfEverythingSparesLaterDeliveries(t *testing.T) {
 		t.Errorf("the queue has %q", body)
 	}
 }
+
+// TestACommitSparesTheAcksOfTheNextTransaction, though they arrive while its own wait for its messages.
+func TestACommitSparesTheAcksOfTheNextTransaction(t *testing.T) {
+	c := connect(t, start(t))
+	c.workAcrossGroups(1)
+	c.publish(2, message{key: "in", body: "next"})
+	c.get(1, "in", false)
+	c.send(1, &protocol.TxCommit{}, &protocol.BasicAck{DeliveryTag: 2})
+	expect[*protocol.TxCommitOk](c, 1)
+	c.send(1, &protocol.ChannelClose{})
+	expect[*protocol.ChannelCloseOk](c, 1)
+	if _, body, _ := c.get(2, "in", true); body != "next" {
+		t.Errorf("the queue has %q", body)
+	}
+}
+
+// TestACommitFromSeveralGroupsSettlesOnlyWhatItHasReplaced, also if its first input is in the group of its output.
+func TestACommitFromSeveralGroupsSettlesOnlyWhatItHasReplaced(t *testing.T) {
+	c := connect(t, start(t))
+	c.transacting(1)
+	c.channel(2)
+	c.full(2, "out", 1, true)
+	c.queue(2, protocol.QueueDeclare{Queue: "in"})
+	for _, name := range []string{"out", "in"} {
+		c.publish(2, message{key: name})
+		c.get(1, name, false)
+	}
+	c.publish(1, message{key: "out"}, message{key: "out"})
+	c.send(1, &protocol.BasicAck{DeliveryTag: 1}, &protocol.BasicReject{DeliveryTag: 2}, &protocol.TxCommit{})
+	c.wantClose(1, protocol.CodePreconditionFailed, "PRECONDITION_FAILED - partial tx completion")
+	if _, _, ok := c.get(2, "in", true); !ok {
+		t.Error("the input is gone")
+	}
+}

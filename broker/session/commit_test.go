@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -320,4 +321,19 @@ func TestARefusedCommitSparesTheAcksOfOtherChannels(t *testing.T) {
 			t.Errorf("the queue has %+v", c)
 		}
 	})
+}
+
+// TestACommitWithAnUnroutedMessageSettlesNothing: the node could not tell whether its metadata were the newest.
+func TestACommitWithAnUnroutedMessageSettlesNothing(t *testing.T) {
+	n := newNode(t)
+	var outdated atomic.Bool
+	n.env.MayRoute = func(<-chan struct{}) bool { return !outdated.Load() }
+	ch := n.working(func(m amqp.Delivery) error { outdated.Store(true); return m.Ack(false) }, []byte("output"))
+	if ch.TxCommit() == nil {
+		t.Error("it is committed")
+	}
+	outdated.Store(false)
+	if _, ok, err := n.channel().Get("in", true); !ok {
+		t.Errorf("the input is gone: %v", err)
+	}
 }
