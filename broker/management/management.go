@@ -196,7 +196,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a, err := route.Handle(q.Request)
-	if err == nil && r.Method != http.MethodGet && r.Method != http.MethodHead {
+	if err == nil && r.Method != http.MethodGet && r.Method != http.MethodHead && !q.HandsOver() {
 		err = s.Editor.Settled(r.Context())
 	}
 	if err == nil {

@@ -22,10 +22,14 @@ func (q *Request) BeginHandover() error {
 		return Unavailable("the broker is stopping: the messages stay in their queue")
 	}
 	h.open.Add(1)
+	q.handsOver = true
 	q.sent.holds = nil // to cut the response off for the sake of others would lose the messages
 	q.claims = append(q.claims, h.open.Done)
 	return nil
 }
+
+// HandsOver reports whether a handover has begun. Nothing may then delay the answer, or replace it with an error.
+func (q *Request) HandsOver() bool { return q.handsOver }
 
 // Close refuses further handovers, and waits for the open ones for at most the given time.
 func (h *Handovers) Close(most time.Duration) {

@@ -37,6 +37,7 @@ type Request struct {
 	BodyMax   int64           // maximum body size in bytes; 0: the route's own limit
 	Budgets   *limits.Budgets // nil: unlimited memory
 	Handovers *Handovers
+	handsOver bool
 	claims    []func()
 	received  progress
 	sent      progress
