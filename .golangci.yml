@@ -175,7 +175,7 @@ linters:
         store-entries:
           {list-mode: lax, files: ["**/store/entries/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/entries$, github.com/warrenmq/warren/store/keys$,
-             github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/store/oplog$, github.com/warrenmq/warren/store/scratch$]}
         store-metadb:
           {list-mode: lax, files: ["**/store/metadb/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/keys$, github.com/warrenmq/warren/store/meta$,
@@ -218,7 +218,7 @@ linters:
         broker-message:
           {list-mode: lax, files: ["**/broker/message/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/store/oplog$, github.com/warrenmq/warren/store/scratch$]}
         broker-property:
           {list-mode: lax, files: ["**/broker/property/*.go"], deny: *others, allow: [github.com/warrenmq/warren/protocol$]}
         broker-jsonline:

@@ -87,10 +87,7 @@ func (b *Backend) DoLeniently(c queue.Command, allowed Lenience) {
 const lendFrom = 16 << 10
 
 // A body of longBody bytes or more goes straight into the memory that its group keeps. The allocator rounds that up to whole pages.
-const (
-	longBody = 256 << 10
-	page     = 8 << 10
-)
+const longBody = 256 << 10
 
 // prepareLong gives up the scratch memory of a short batch that is about to get a long body, and reports whether it did.
 func (b *Backend) prepareLong(m *message.Message) bool {
@@ -104,7 +101,7 @@ func (b *Backend) prepareLong(m *message.Message) bool {
 // take empties the batch and hands over its bytes. A group that copies them anyway gets the scratch memory itself.
 func (b *Backend) take() (data []byte, borrowed bool) {
 	memory := b.batch.Bytes()
-	if !b.copied && len(memory) >= longBody && cap(memory)-len(memory) < page {
+	if !b.copied && len(memory) >= longBody && cap(memory)-len(memory) < scratch.Page {
 		b.batch = queue.Batch{}
 		return memory, false
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 var toOneQueue = &routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: []queue.ID{7}}}}
@@ -53,7 +54,7 @@ func TestKeptBatchesOfMixedBodiesAreWholeAndTight(t *testing.T) {
 		}
 	}
 	for i, b := range w.batches[1] {
-		if whole, spare := bytes.Equal(b.Data, want[i]), cap(b.Data)-len(b.Data); !whole || spare >= page {
+		if whole, spare := bytes.Equal(b.Data, want[i]), cap(b.Data)-len(b.Data); !whole || spare >= scratch.Page {
 			t.Errorf("batch %d of %d bytes: whole %v, %d spare bytes", i, len(want[i]), whole, spare)
 		}
 	}

@@ -29,6 +29,8 @@ package message
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 // Flags of a record.
@@ -192,7 +194,7 @@ func Append(dst []byte, m *Message) []byte {
 	dst = append(dst, m.Exchange...)
 	dst = append(dst, m.RoutingKey...)
 	dst = append(dst, m.Props...)
-	return append(dst, m.Body...)
+	return scratch.Append(dst, m.Body)
 }
 
 func appendExtras(dst []byte, m *Message) []byte {

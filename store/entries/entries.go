@@ -19,6 +19,7 @@ import (
 
 	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/keys"
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 // Kind is the type of an entry.
@@ -95,7 +96,7 @@ func (s *Store) AppendTo(b *pebble.Batch, e *Entry) {
 	op := b.SetDeferred(len(k), entryHead+len(e.Data))
 	copy(op.Key, k)
 	putHead(op.Value, e)
-	copy(op.Value[entryHead:], e.Data)
+	scratch.Append(op.Value[:entryHead], e.Data)
 	mustAdd(op.Finish())
 }
 

@@ -3,6 +3,8 @@ package oplog
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 // The bytes of an entry, little endian:
@@ -45,7 +47,7 @@ func AppendEntry(dst []byte, timeMs int64, batches []Batch) []byte {
 		dst = binary.LittleEndian.AppendUint64(dst, b.From.Session)
 		dst = binary.LittleEndian.AppendUint64(dst, b.From.Seq)
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(b.Data)))
-		dst = append(dst, b.Data...)
+		dst = scratch.Append(dst, b.Data)
 	}
 	return dst
 }
