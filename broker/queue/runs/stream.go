@@ -147,7 +147,7 @@ func (t *Stream) Since(time int64) uint64 {
 // LastEntry returns the offset of the first message that arrived in the same entry as the last one.
 func (t *Stream) LastEntry() uint64 {
 	last, ok := t.At(t.Next - 1)
-	if t.Count() == 0 || !ok {
+	if !ok {
 		return t.Next
 	}
 	offset := t.Next - 1
@@ -210,35 +210,35 @@ func visitWithin(runs []Run, from, to uint64, visit func(*Run)) {
 	}
 }
 
-// OffsetOf finds the offset of the first message of a run by its place in the log.
+// OffsetOf finds the offset of the first message of a run by its place in the log. If retention has dropped it, the result is First.
 func (t *Stream) OffsetOf(r *Run) uint64 {
 	i := sort.Search(len(t.segments), func(i int) bool { return r.Before(t.segments[i].firstRun()) }) - 1
 	if i < 0 {
 		return t.First()
 	}
 	g := t.segments[i]
-	b := sort.Search(len(g.blocks), func(i int) bool { return g.blocks[i].block.first > r.Index })
-	for at := max(b-2, 0); at <= len(g.blocks); at++ {
-		runs, offset := g.tail, g.tailAt
-		if at < len(g.blocks) {
-			runs, offset = unpack(g.blocks[at].block, nil), g.blocks[at].offset
-		}
-		for j := range runs {
-			if runs[j].Index == r.Index && r.Offset >= runs[j].Offset && r.Offset < runs[j].Offset+runs[j].Stride*runs[j].Count {
-				return offset + uint64((r.Offset-runs[j].Offset)/runs[j].Stride)
-			}
-			offset += uint64(runs[j].Count)
-		}
+	offset := g.tailAt
+	if r.Before(&g.tail[0]) { // by place, since one entry may fill many blocks
+		offset = g.blocks[sort.Search(len(g.blocks), func(i int) bool { return r.Before(g.blocks[i].firstRun()) })-1].offset
 	}
-	return g.first
+	runs, _ := t.runs(g, offset)
+	for ; len(runs) > 1 && !r.Before(&runs[1]); runs = runs[1:] {
+		offset += uint64(runs[0].Count)
+	}
+	return offset + uint64((r.Offset-runs[0].Offset)/r.Stride)
 }
 
 // firstRun is the oldest run of a segment.
 func (g *segment) firstRun() *Run {
 	if len(g.blocks) > 0 {
-		return &unpack(g.blocks[0].block, nil)[0]
+		return g.blocks[0].firstRun()
 	}
 	return &g.tail[0]
+}
+
+func (b *streamBlock) firstRun() *Run {
+	u := unpacker{data: b.data}
+	return new(u.one(Run{}))
 }
 
 // Look visits the runs in the entries from index on, and possibly some earlier ones, each with the offset of its first message, until visit returns false.
