@@ -34,28 +34,41 @@ func FilterHash(value []byte) uint32 {
 // scanMax limits the runs that one pass skips for filtering consumers; the scan continues on the next tick.
 const scanMax = 10000
 
-// feed delivers to the readers of a stream as much as they have capacity for.
+// feed delivers to the readers of a stream as much as they have capacity for. From format.V3 on, half of scanMax is reserved for them in
+// equal parts, so that one long scan does not hold up the others. Before, it ended the pass.
 func (s *Set) feed(q *queue, readers []*consumer) {
-	scanned := 0
+	q.scanning = false
+	skips, reserved := scanMax, 0
+	if s.format >= format.V3 && len(readers) > 0 {
+		reserved = scanMax / 2 / len(readers)
+		skips -= reserved * len(readers)
+	}
 	for _, c := range readers {
-		for c.open() {
-			c.cursor = max(c.cursor, q.stream.First())
-			r, ok := q.stream.At(c.cursor)
-			if !ok {
-				break
+		if skips = s.feedReader(q, c, skips+reserved); skips < 0 {
+			q.scanning, skips = true, 0
+			if s.format < format.V3 {
+				return
 			}
-			if !c.wants(&r) {
-				c.cursor += uint64(r.Count)
-				if scanned++; scanned > scanMax {
-					q.scanning = true
-					return
-				}
-				continue
-			}
-			s.deliverFromStream(q, c, r.Take(c.room(&r)))
 		}
 	}
-	q.scanning = false
+}
+
+// feedReader delivers to one reader, and returns how many of the allowed skips are left; -1 if its scan was interrupted.
+func (s *Set) feedReader(q *queue, c *consumer, skips int) int {
+	for skips >= 0 && c.open() {
+		c.cursor = max(c.cursor, q.stream.First())
+		r, ok := q.stream.At(c.cursor)
+		if !ok {
+			break
+		}
+		if c.wants(&r) {
+			s.deliverFromStream(q, c, r.Take(c.room(&r)))
+		} else {
+			c.cursor += uint64(r.Count)
+			skips--
+		}
+	}
+	return skips
 }
 
 // wants reports whether a reader takes messages with that filter value.

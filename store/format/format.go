@@ -21,7 +21,7 @@ const (
 	V2 Version = 2
 	// V3 added:
 	//   - queues that remember what they have refused, and flag whatever comes out of order
-	//   - streams that keep what their readers hold, and whose size limit leaves out the open segment
+	//   - streams that keep what their readers hold, whose size limit leaves out the open segment, and whose readers share the scanning
 	//   - unused classic queues that outlive the broker's downtime
 	//   - usage accounting for users
 	//   - names for direct replies that include their vhost
