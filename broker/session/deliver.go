@@ -169,6 +169,9 @@ func (w *writer) send(c *consumer, e *group.Event) {
 	}
 	one := cut(&rest, 1)
 	w.unreadable(c, &one, err)
+	if one.Stream {
+		w.logger.Warn().Str("vhost", w.vhost).Str("queue", c.name).Uint64("offset", one.Ready).Msg("a stream consumer is cancelled at an unreadable message")
+	}
 	w.drain(c, costOf(&one))
 	if rest.Count > 0 && !c.withdrawn {
 		w.send(c, &rest)
