@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -84,4 +85,28 @@ func TestAGetWaitsForAMessageThatCanStillBeRead(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestMessagesBeforeAHoleKeepTheirOffsets, although they are read one by one.
+func TestMessagesBeforeAHoleKeepTheirOffsets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		config := queue.DefaultConfig()
+		config.Type, config.Durable = queue.Stream, true
+		w.propose(&queue.Declare{Queue: 6, VHost: "/", Name: "q", Config: config})
+		w.publish(0, 6, "a", "b", "c")
+		w.host.cold.Store(true)
+		w.onMachine(func(s *queue.Set) {
+			list, _ := s.Look(6, runs.Place{}, 1)
+			w.host.hole.Store(list[0].Offset + 2*list[0].Stride)
+		})
+		w.propose(&queue.Attach{Queue: 6, Consumer: 1, Channel: 1, Window: 1 << 20, From: queue.StreamOffset{Kind: queue.OffsetFirst}})
+		synctest.Wait()
+		for i := range w.events {
+			if e := &w.events[i]; e.Kind == queue.Deliver && e.Ready != e.Number-1 {
+				t.Errorf("delivery %d has offset %d", e.Number, e.Ready)
+			}
+		}
+		w.want(delivery(1, "a", 1), delivery(2, "b", 1), fmt.Sprintf("kind %v of consumer 1", queue.Cancelled))
+	})
 }

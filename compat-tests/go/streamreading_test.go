@@ -81,7 +81,7 @@ func TestStreamOffsetThatIsNone(t *testing.T) {
 	wantRefusal(t, err, amqp.PreconditionFailed, "x-stream-offset", "of queue type rabbit_classic_queue")
 }
 
-// An offset far ahead is not waited for: the reader gets what comes next.
+// An offset far ahead is waited for: the reader gets nothing before it.
 func TestStreamOffsetFarAhead(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
