@@ -29,6 +29,9 @@ type Publisher struct {
 	Old       func() bool  // reports that groups do not support queue.Unsent yet. Nil: they do
 	catalog   func() *topology.Catalog
 
+	// Fits reports whether the messages are sealed as a vhost needs it. If not, theirs was deleted, and another has its name. Nil: they are.
+	Fits func(*topology.VHost) bool
+
 	seen   *topology.Catalog // the Catalog that the caches below are valid for
 	known  map[string]*cachedExchange
 	last   *cachedExchange
@@ -88,7 +91,7 @@ func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) 
 		return nil, refusal
 	}
 	v := p.seen.VHost(p.vhost)
-	if v == nil {
+	if v == nil || p.Fits != nil && !p.Fits(v) {
 		return nil, protocol.NotFound("no vhost '%s'", p.vhost)
 	}
 	x := v.Exchange(string(name))

@@ -73,6 +73,17 @@ func newVHost(name string, of *Keys) *VHost {
 	return &VHost{name: name, of: of, known: known, turn: make(chan struct{}, 1), keys: map[uint32]dataKey{}, missed: map[uint32]int64{}}
 }
 
+// Fits reports whether these are the keys of a vhost, and not of an earlier one with its name. A nil VHost fits every unencrypted one.
+func (v *VHost) Fits(record *topology.VHost) bool {
+	if v == nil || !record.Encrypted() {
+		return v == nil && !record.Encrypted()
+	}
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	_, known := v.keys[record.Keys[0].Number]
+	return known
+}
+
 // retryPause is the delay before a service that failed is called again.
 const retryPause = time.Second
 

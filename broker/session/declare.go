@@ -285,8 +285,9 @@ func (r *reader) own(q *topology.Queue) {
 
 // find returns a queue that the connection may use, or an error if it does not exist or is exclusive to another connection.
 func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
-	switch q := r.catalogFor(name).VHost(r.vhost).Queue(name); {
-	case q != nil:
+	v := r.catalogFor(name).VHost(r.vhost)
+	switch q := v.Queue(name); {
+	case q != nil && r.keys.Fits(v):
 		return q, q.Locked(r.owner())
 	case r.catchUp():
 		return nil, r.missing(name)

@@ -263,6 +263,7 @@ func (r *reader) open() error {
 	r.vhost, r.totals = wish.VirtualHost, r.env.Registry.Board.VHost(wish.VirtualHost)
 	r.publisher = dispatch.NewPublisher(r.door, r.principal, r.vhost, r.env.Editor.Catalog)
 	r.publisher.Board, r.publisher.Old, r.publisher.Early = r.env.Registry.Board, r.env.Old, r.env.appliesEarly()
+	r.publisher.Fits = r.keys.Fits
 	r.producer = producerID(r.client.producer, r.principal.Name(), r.vhost)
 	r.turn = r.principal.Turn()
 	r.limitOwn()
