@@ -2,6 +2,8 @@ package broker_test
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"strconv"
 	"strings"
 	"testing"
@@ -151,4 +153,22 @@ func TestAClosedConnectionFreesItsAddressAtOnce(t *testing.T) {
 	expect[*protocol.ConnectionTune](c, 0)
 	c.tune(guest)
 	c.wantClose(0, protocol.CodeNotAllowed, "NOT_ALLOWED - connection refused: limit of connections from one address (1) is reached")
+}
+
+// TestARefusedConnectionTakesNoPlace while the broker waits for its close-ok.
+func TestARefusedConnectionTakesNoPlace(t *testing.T) {
+	b, ctx := start(t), t.Context()
+	e := b.Editor()
+	_, err := e.PutUser(ctx, "stranger", func(r *topology.UserRecord) error { *r = e.Catalog().User("guest").UserRecord; return nil })
+	if err := errors.Join(err, e.SetVHostLimit(ctx, "/", "max-connections", json.Number("1"))); err != nil {
+		t.Fatal(err)
+	}
+	stranger := guest
+	stranger.user = "stranger"
+	c := dial(t, b)
+	c.login(stranger)
+	expect[*protocol.ConnectionTune](c, 0)
+	c.tune(stranger)
+	expect[*protocol.ConnectionClose](c, 0)
+	connect(t, b)
 }

@@ -39,6 +39,7 @@ func (r *reader) handshake() error {
 // refuseHandshake sends connection.close during the handshake, and waits for the client to read it.
 func (r *reader) refuseHandshake(refusal *protocol.Error) error {
 	r.logger.Warn().Uint16("code", refusal.Code).Str("reason", refusal.Text).Msg("connection refused")
+	r.env.Registry.release(r.Session) // a user without access must not keep others out of a vhost
 	r.write(closeFor(refusal))
 	r.setCloseDeadline(lingerTime)
 	if !r.awaitCloseOk() {

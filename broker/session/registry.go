@@ -121,9 +121,22 @@ func (g *Registry) leave(s *Session) {
 	g.leaving[s] = struct{}{}
 	delete(g.arriving, s)
 	g.leaveSource(s)
+	g.leaveVHost(s)
+}
+
+// release stops counting a refused connection, except for its address.
+func (g *Registry) release(s *Session) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.leaveVHost(s)
+}
+
+// leaveVHost undoes enter, once. The caller holds mu.
+func (g *Registry) leaveVHost(s *Session) {
 	if g.open[s.id] != s {
 		return
 	}
+	g.leaving[s] = struct{}{}
 	delete(g.open, s.id)
 	g.Board.Churn.ConnectionsClosed.Add(1)
 	g.count(ofVHost, s.entered, -1)
