@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/auth"
@@ -89,4 +91,47 @@ func TestTheAPIOfANodeThatIsBehindFindsWhatItIsToRemove(t *testing.T) {
 		p.try("guest", "DELETE", "/queues/%2F/q", "")
 		p.try("guest", "DELETE", "/exchanges/%2F/x", "")
 	}
+}
+
+// TestANodeThatIsBehindChecksTheNewestPassword, over AMQP and HTTP.
+func TestANodeThatIsBehindChecksTheNewestPassword(t *testing.T) {
+	b := start(t)
+	changeTo := func(password string) {
+		b.Editor().Others = &aheadNodes{missed: func() error {
+			return b.Editor().ChangeUser(t.Context(), "guest", func(r *topology.UserRecord) (err error) {
+				r.PasswordHash, err = auth.Hash(r.Algorithm, password)
+				return err
+			})
+		}}
+	}
+	changeTo("second")
+	if status, _ := ask(t, b, "GET", "/whoami", ""); status != http.StatusUnauthorized {
+		t.Errorf("the old password gets %d", status)
+	}
+	changeTo("third")
+	how := guest
+	how.password = "third"
+	connectAs(t, b, how)
+}
+
+// unreachedNodes never answer.
+type unreachedNodes struct{ aheadNodes }
+
+// Newest implements topology.Others.
+func (*unreachedNodes) Newest(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// TestANodeThatIsCutOffAdmitsTheUsersItKnows, so that they can see what is wrong.
+func TestANodeThatIsCutOffAdmitsTheUsersItKnows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, func(c *broker.Config) { c.NoClients = true })
+		synctest.Wait()
+		b.Editor().Others = &unreachedNodes{}
+		began := time.Now()
+		if status, _ := ask(t, b, "GET", "/whoami", ""); status != http.StatusOK || time.Since(began) > time.Second {
+			t.Errorf("%d after %v", status, time.Since(began))
+		}
+	})
 }

@@ -256,8 +256,8 @@ func (b *Broker) startGroups() error {
 		Catalog: b.editor.Catalog, Anonymous: c.Anonymous, AnonymousPassword: c.AnonymousPassword, Allowed: c.Mechanisms, Audit: c.Audit,
 		Logger: c.area("user"), Chain: c.Logins.Chain, WebChain: c.Logins.WebChain, Remember: c.Logins.Remember,
 		CertificateName: c.Logins.CertificateName, WithoutBasic: c.Logins.WithoutBasic, Validate: c.Logins.Validate, Opened: c.Logins.Opened,
-		WebCertificate: c.Logins.WebCertificate,
-		Patience:       c.Session.HandshakeTimeout * 4 / 5, // so that the client still receives the answer
+		WebCertificate: c.Logins.WebCertificate, CatchUp: b.editor.CatchUp,
+		Patience: c.Session.HandshakeTimeout * 4 / 5, // so that the client still receives the answer
 	}
 	authority.SetLoopbackOnly(c.LoopbackOnly)
 	authority.SetLimits(c.LoginLimits)

@@ -32,6 +32,8 @@ import (
 type Authority struct {
 	// Catalog returns the newest metadata.
 	Catalog func() *topology.Catalog
+	// CatchUp waits until the Catalog has the changes that were made on other nodes. It may be nil.
+	CatchUp func(context.Context) error
 	// Chain lists the back ends in the order they are tried, WebChain those for HTTP requests. An empty Chain means Internal; an empty
 	// WebChain means Chain.
 	Chain, WebChain []Step

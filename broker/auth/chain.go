@@ -24,6 +24,7 @@ func (a *Authority) check(c *Credentials, chain []Step) (Principal, error) {
 	if !c.Vouched && a.operator(c.User, string(c.Password)) {
 		return Principal{user: c.User, operator: true}, nil
 	}
+	a.catchUp()
 	now := time.Now()
 	attempt := a.attempt(c)
 	if !a.cache.passed.has(attempt, now) && a.throttle.full(c.Peer, c.User, now) {
@@ -38,6 +39,19 @@ func (a *Authority) check(c *Credentials, chain []Step) (Principal, error) {
 		a.throttle.failed(c.Peer, c.User, now)
 	}
 	return p, err
+}
+
+// catchUpTime is the longest that a login waits for the newest metadata.
+const catchUpTime = time.Second
+
+// catchUp gives a node that is behind a moment to learn of new users, passwords and permissions.
+func (a *Authority) catchUp() {
+	if a.CatchUp == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), min(catchUpTime, a.patience()/8)) // the handshake's deadline may be short
+	defer cancel()
+	_ = a.CatchUp(ctx) // a node that is cut off admits the users that it knows
 }
 
 // guessed reports whether a login that some back end did not answer was at least a wrong password for a Catalog user. Such attempts count
