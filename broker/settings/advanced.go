@@ -17,7 +17,7 @@ const advancedFile = "advanced.config"
 // nothingAdvanced matches a file that sets nothing, once its comments are removed.
 var nothingAdvanced, advancedComment = regexp.MustCompile(`^\[\s*\]\s*\.?$|^$`), regexp.MustCompile(`(?m)%.*$`)
 
-// advanced warns about the non-empty files in Erlang that RabbitMQ would read: rabbitmq.config and advanced.config.
+// advanced warns about the non-empty or unreadable files in Erlang that RabbitMQ would read: rabbitmq.config and advanced.config.
 func (l *loading) advanced(from Sources) {
 	var files []string
 	advanced := l.environ["RABBITMQ_ADVANCED_CONFIG_FILE"]
@@ -32,8 +32,11 @@ func (l *loading) advanced(from Sources) {
 	}
 	slices.Sort(files)
 	for _, file := range slices.Compact(files) {
+		if _, err := os.Stat(file); err != nil {
+			continue
+		}
 		text, err := os.ReadFile(file)
-		if err != nil || nothingAdvanced.MatchString(strings.TrimSpace(advancedComment.ReplaceAllString(string(plaintext.Of(text)), ""))) {
+		if err == nil && nothingAdvanced.MatchString(strings.TrimSpace(advancedComment.ReplaceAllString(string(plaintext.Of(text)), ""))) {
 			continue
 		}
 		l.warn("%s is not read: most of what can stand in it has a key of its own in rabbitmq.conf, see warren config list", file)

@@ -154,3 +154,11 @@ func TestAFileThatOnlyRabbitMQWouldReadIsNamed(t *testing.T) {
 		t.Errorf("heartbeat %s, %q", v.Text("heartbeat"), v.Warnings)
 	}
 }
+
+// TestAnUnreadableErlangFileIsNotSilent: it may set anything. A directory stands in for it.
+func TestAnUnreadableErlangFileIsNotSilent(t *testing.T) {
+	dir := write(t, map[string]string{"rabbitmq.conf": "", "advanced.config/file": ""})
+	if v := load(t, Sources{Files: []string{filepath.Join(dir, "rabbitmq.conf")}}); len(v.Warnings) != 1 {
+		t.Errorf("%q", v.Warnings)
+	}
+}
