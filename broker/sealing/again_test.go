@@ -125,3 +125,26 @@ func TestPairsLetGoOfTheKeysOfVHostsThatAreGone(t *testing.T) {
 		t.Errorf("the keys of %d vhosts are kept", len(pairs.known))
 	}
 }
+
+// TestKeysFitOneVHost for all its life, and not the next of its name. Pairs change to the keys of that.
+func TestKeysFitOneVHost(t *testing.T) {
+	ctx, s := t.Context(), masterOf(t, 1)
+	editor := encryptedVHosts(t, s, "v")
+	pairs := New(Env{Service: s, Catalog: editor.Catalog}).Pairs()
+	old, err := pairs.Of("v")
+	if err := errors.Join(err, editor.RenewVHostKey(ctx, "v")); err != nil {
+		t.Fatal(err)
+	}
+	renewed := editor.Catalog().VHost("v")
+	if !old.keys.Fits(renewed) {
+		t.Error("the keys do not fit after a renewal")
+	}
+	makeAnew(t, editor, "v", true)
+	next := editor.Catalog().VHost("v")
+	if err := old.keys.open(ctx, s, renewed.Keys); err != nil || old.keys.Fits(next) {
+		t.Errorf("the old keys fit the next vhost, or: %v", err)
+	}
+	if p, err := pairs.Of("v"); err != nil || !p.keys.Fits(next) {
+		t.Errorf("the pair has the old keys, or: %v", err)
+	}
+}

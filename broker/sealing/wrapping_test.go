@@ -34,10 +34,17 @@ func (s cutWrap) Wrap(ctx context.Context, vhost, like string, key []byte) (wrap
 	return wrapped[:len(wrapped)/2], by, err
 }
 
+// otherWrap wraps another key than it is given.
+type otherWrap struct{ Service }
+
+func (s otherWrap) Wrap(ctx context.Context, vhost, like string, _ []byte) (wrapped, by string, err error) {
+	return s.Service.Wrap(ctx, vhost, like, make([]byte, keySize))
+}
+
 // TestAWrongAnswerChangesNoKeys: the metadata have the only copy of a key, and a vhost opens only with all of them.
 func TestAWrongAnswerChangesNoKeys(t *testing.T) {
 	ctx, has := context.Background(), []topology.VHostKey{keyOf(t, masterOf(t, 1), "v")}
-	for _, s := range []Service{emptyUnwrap{masterOf(t, 2, 1)}, cutWrap{masterOf(t, 2, 1)}} {
+	for _, s := range []Service{emptyUnwrap{masterOf(t, 2, 1)}, cutWrap{masterOf(t, 2, 1)}, otherWrap{masterOf(t, 2, 1)}} {
 		if renewed, err := Rewrap(ctx, s, "v", has); err == nil {
 			t.Errorf("%T: wrapped anew as %v", s, renewed)
 		}
