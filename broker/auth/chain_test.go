@@ -111,3 +111,17 @@ func TestBackgroundChecksAreBoundedAndEnd(t *testing.T) {
 		t.Error("a check starts after Close")
 	}
 }
+
+// TestALoginGetsNothingOfAnotherUser: neither the tags of a namesake in the Catalog, nor the rights of somebody else's secret.
+func TestALoginGetsNothingOfAnotherUser(t *testing.T) {
+	w, tags := newWorld(t), []string{"administrator"}
+	w.record("ann", topology.UserRecord{Tags: tags})
+	ann := &Account{Name: "ann", Renew: func(context.Context, Secret) (*Account, error) { return &Account{Name: "bob", Tags: tags}, nil }}
+	p := Principal{user: "ann", rights: newRights(&w.Authority, ann, ann)}
+	if _, err := p.Renew("of bob"); err == nil {
+		t.Error("another user's secret is accepted")
+	}
+	if p.HasTag(w.Catalog(), tags...) || len(p.Tags(w.Catalog())) > 0 {
+		t.Error("the user has another's tag")
+	}
+}

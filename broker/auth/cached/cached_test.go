@@ -36,3 +36,18 @@ func TestForgetWhileSomebodyAsks(t *testing.T) {
 		t.Errorf("it was asked %d times", asked)
 	}
 }
+
+func TestALoginIsNotRememberedPastItsExpiry(t *testing.T) {
+	b, now, asked := New(nil, time.Hour, false), time.Now(), 0
+	b.now = func() time.Time { return now }
+	for range 3 {
+		_, _ = b.get(question{}, func() (*auth.Account, error) {
+			asked++
+			return &auth.Account{Expires: now.Add(2 * time.Minute)}, nil
+		})
+		now = now.Add(time.Minute)
+	}
+	if asked != 2 {
+		t.Errorf("it was asked %d times", asked)
+	}
+}

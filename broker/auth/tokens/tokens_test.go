@@ -18,6 +18,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -265,4 +267,20 @@ func TestTokensAsIssuersWriteThem(t *testing.T) {
 			t.Errorf("case %d: its own token: %v; another's: %v", n, login(own), login(other))
 		}
 	}
+}
+
+// TestAnExpiredTokenAllowsNothing, even before its connection is closed.
+func TestAnExpiredTokenAllowsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		account, err := new(Tokens).accept(&Server{}, jwt.MapClaims{"scope": "read:*/*", "exp": float64(time.Now().Unix() + 60)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []error{nil, auth.ErrRefused} {
+			if err := account.Check(t.Context(), auth.Question{VHost: "/"}); !errors.Is(err, want) {
+				t.Errorf("%v, want %v", err, want)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
 }
