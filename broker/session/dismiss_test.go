@@ -80,3 +80,18 @@ func TestAConsumerThatIsForbiddenAsItBegins(t *testing.T) {
 		}
 	}
 }
+
+// TestANewSecretNeedsAccessToTheVHost, as a login does.
+func TestANewSecretNeedsAccessToTheVHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		if _, err := n.editor.DeletePermission(t.Context(), "/", "guest"); err != nil {
+			t.Fatal(err)
+		}
+		p.send(0, &protocol.ConnectionUpdateSecret{NewSecret: "any"})
+		if closed := want[*protocol.ConnectionClose](p); closed.ReplyCode != protocol.CodeNotAllowed {
+			t.Error(closed)
+		}
+	})
+}
