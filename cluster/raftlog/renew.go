@@ -89,6 +89,6 @@ func (a *applier) renewAll(from, to uint64, r *renewal) error {
 		return b.Close()
 	}
 	a.cache.forget(from, to)
-	a.member.host.Store.CommitLazily(b)
+	a.member.host.Store.CommitAndWait(b) // the broker does not repeat a finished pass after a crash
 	return nil
 }
