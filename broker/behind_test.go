@@ -130,7 +130,7 @@ func TestANodeThatIsCutOffAdmitsTheUsersItKnows(t *testing.T) {
 		synctest.Wait()
 		b.Editor().Others = &unreachedNodes{}
 		began := time.Now()
-		if status, _ := ask(t, b, "GET", "/whoami", ""); status != http.StatusOK || time.Since(began) > time.Second {
+		if status, _ := ask(t, b, "GET", "/whoami", ""); status != http.StatusOK || time.Since(began) > 250*time.Millisecond {
 			t.Errorf("%d after %v", status, time.Since(began))
 		}
 	})

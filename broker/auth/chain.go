@@ -41,8 +41,9 @@ func (a *Authority) check(c *Credentials, chain []Step) (Principal, error) {
 	return p, err
 }
 
-// catchUpTime is the longest that a login waits for the newest metadata.
-const catchUpTime = time.Second
+// catchUpTime is the longest that a login waits for the newest metadata. On a node that is cut off every HTTP request waits that long,
+// and health probes commonly give up after a second.
+const catchUpTime = 250 * time.Millisecond
 
 // catchUp gives a node that is behind a moment to learn of new users, passwords and permissions.
 func (a *Authority) catchUp() {
