@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,11 +61,12 @@ func (r *Registry) Finalise(ctx context.Context, to format.Version) error {
 		if behind := v.Behind(to); len(behind) > 0 {
 			return fmt.Errorf("node %s does not know format %d: bring it to %s, or forget it", behind[0], to, format.Needs(to))
 		}
-		guards := []meta.Guard{v.guard(formatKey)}
-		for _, id := range slices.Sorted(maps.Keys(v.Nodes)) { // every start rewrites the node's key
-			guards = append(guards, v.guard(knownPrefix+v.Nodes[id].UUID))
+		guard := v.guard(formatKey)
+		guard.Below = knownPrefix // every start writes the node's key
+		for _, revision := range v.revisions {
+			guard.Read = max(guard.Read, revision)
 		}
-		if err := r.commit(ctx, guards, formatOp(to)); !errors.Is(err, meta.ErrConflict) {
+		if err := r.commit(ctx, []meta.Guard{guard}, formatOp(to)); !errors.Is(err, meta.ErrConflict) {
 			return err
 		}
 		select {
