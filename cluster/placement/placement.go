@@ -242,9 +242,12 @@ func setMembers(v *membership.View, g *membership.Group, members []uint64) {
 	g.Members = members
 }
 
-// without removes the member on the most loaded node.
+// without removes a member: a dead one first, then one in the most crowded zone, then the one on the most loaded node.
 func (a *assignment) without(members []uint64, size int) []uint64 {
-	most := slices.MaxFunc(members, func(x, y uint64) int { return cmp.Or(cmp.Compare(a.load[x], a.load[y]), cmp.Compare(x, y)) })
+	most := slices.MaxFunc(members, func(x, y uint64) int {
+		return cmp.Or(cmp.Compare(a.view.Living([]uint64{y}), a.view.Living([]uint64{x})),
+			cmp.Compare(a.inZone(members, x), a.inZone(members, y)), cmp.Compare(a.load[x], a.load[y]), cmp.Compare(x, y))
+	})
 	a.addLoad(most, size, -1)
 	return slices.DeleteFunc(members, func(node uint64) bool { return node == most })
 }
