@@ -15,8 +15,9 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 		done()
 		return
 	}
+	decided := time.Now()
 	go func() {
-		err := b.editor.DeleteQueue(context.Background(), q.VHost, q.Name, q.ID, nil)
+		err := b.removeEnded(context.Background(), q, decided)
 		done()
 		if err == nil {
 			return
@@ -32,6 +33,16 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 	}()
 }
 
+// removeTime bounds an attempt to delete such a queue. A new leader of its group waits one second longer before clients may declare it.
+const removeTime = 5 * time.Second
+
+// removeEnded makes one attempt. Its time counts from when this node decided on it as the leader.
+func (b *Broker) removeEnded(ctx context.Context, q *topology.Queue, decided time.Time) error {
+	ctx, cancel := context.WithDeadline(ctx, decided.Add(removeTime))
+	defer cancel()
+	return b.editor.DeleteQueue(ctx, q.VHost, q.Name, q.ID, nil)
+}
+
 // lateEvery is the interval between attempts to delete such a queue.
 const lateEvery = time.Second
 
@@ -41,6 +52,7 @@ const lateEvery = time.Second
 func (b *Broker) removeLate(q *topology.Queue) {
 	for next := time.Tick(lateEvery); b.await(next); {
 		counts, known := b.askQueue(b.running, q)
+		decided := time.Now()
 		leading := b.groups.links.Stays(q.Group) || b.groups.links.Leading(q.Group)
 		if counts.Consumers > 0 || known && (!leading || !counts.Absent && !counts.Doomed) {
 			if g := b.groups.at(q.Group); g != nil {
@@ -48,7 +60,7 @@ func (b *Broker) removeLate(q *topology.Queue) {
 			}
 			return
 		}
-		if known && b.editor.DeleteQueue(b.running, q.VHost, q.Name, q.ID, nil) == nil {
+		if known && b.removeEnded(b.running, q, decided) == nil {
 			return
 		}
 	}

@@ -279,7 +279,7 @@ func randomID() uint64 {
 }
 
 // DeleteQueue removes a queue and its bindings. Conditions on messages and consumers are checked by the queue machine. It is not an error
-// if the queue is gone or has a different id; id 0 matches any.
+// if the queue is gone or has a different id; id 0 matches any. A deadline of ctx holds for the queue however many bindings it has.
 func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64, durable func(error)) error {
 	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
@@ -289,6 +289,7 @@ func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64,
 		}
 		r := e.removalIn(c, v)
 		r.queue(q)
+		r.txn.Deadline, _ = ctx.Deadline()
 		return r.txn, nil
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -159,7 +160,7 @@ func parentsFirst(txn meta.Txn) meta.Txn {
 
 // weight is the sort key of parentsFirst: lower for parents.
 func weight(key string) int {
-	switch section, _ := splitKey(key); section {
+	switch section, _, _ := strings.Cut(key, "/"); section {
 	case sectionVHost, sectionUser:
 		return 0
 	case sectionExchange, sectionQueue:

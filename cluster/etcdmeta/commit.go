@@ -49,16 +49,16 @@ func (s *Store) attempt(ctx context.Context, t meta.Txn, owners owners) (revisio
 	if err != nil {
 		return 0, err
 	}
-	began := int64(0)
+	began, deadline := int64(0), t.Deadline
 	for _, p := range s.divide(owners.guard(t.Guards), ops) {
-		revision, err = s.transact(ctx, p.guards, p.since(began), owners)
+		revision, err = s.transact(ctx, deadline, p.guards, p.since(began), owners)
 		if errors.Is(err, errMoved) && began > 0 {
 			return 0, meta.ErrConflict
 		}
 		if err != nil {
 			return 0, err
 		}
-		began = cmp.Or(began, revision)
+		began, deadline = cmp.Or(began, revision), time.Time{}
 	}
 	return revision, nil
 }
@@ -91,14 +91,14 @@ func (s *Store) operations(ctx context.Context, ops []meta.Op, owners owners) ([
 	return list, nil
 }
 
-// transact runs one etcd transaction and waits until the mirror shows its result, or the conflicting change.
-func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv3.Op, owners owners) (int64, error) {
+// transact runs one etcd transaction and waits until the mirror shows its result, or the conflicting change. A deadline bounds only the former.
+func (s *Store) transact(ctx context.Context, deadline time.Time, guards []meta.Guard, ops []clientv3.Op, owners owners) (int64, error) {
 	otherwise := make([]clientv3.Op, len(guards))
 	for i, g := range guards {
 		otherwise[i] = clientv3.OpGet(s.Prefix+g.Key, clientv3.WithKeysOnly())
 	}
 	least := s.mirror.seen()
-	response, resent, err := s.send(ctx, s.comparisons(guards), ops, otherwise)
+	response, resent, err := s.send(ctx, deadline, s.comparisons(guards), ops, otherwise)
 	if err == nil {
 		if response.Succeeded && changed(response.Responses) {
 			least++

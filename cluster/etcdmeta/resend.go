@@ -26,7 +26,12 @@ const termEvery = 200 * time.Millisecond
 var errAgain = errors.New("etcd has another leader, or the connection to it broke")
 
 // send returns the answer to a transaction, resending it across leader changes. resent means that an earlier copy may have taken effect.
-func (s *Store) send(ctx context.Context, guards []clientv3.Cmp, then, otherwise []clientv3.Op) (_ *clientv3.TxnResponse, resent bool, _ error) {
+func (s *Store) send(ctx context.Context, deadline time.Time, guards []clientv3.Cmp, then, otherwise []clientv3.Op) (_ *clientv3.TxnResponse, resent bool, _ error) {
+	if !deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
 	for {
 		response, err := s.sendFenced(ctx, guards, then, otherwise)
 		if errors.Is(err, errAgain) || errors.Is(err, errFenced) {

@@ -11,6 +11,7 @@ package meta
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // ErrConflict is returned by Commit when a guard no longer holds: nothing was changed.
@@ -54,6 +55,9 @@ type Guard struct {
 type Txn struct {
 	Guards []Guard
 	Ops    []Op
+	// Deadline, unless it is zero, is when a remote store stops trying to apply the first op. The context of Commit may allow more time for
+	// the rest of a large transaction.
+	Deadline time.Time
 }
 
 // Event is one transaction as a watcher sees it. In Changes a nil Value means that the key was deleted.
