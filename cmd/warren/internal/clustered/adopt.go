@@ -44,7 +44,7 @@ func (n *Node) adopt(ctx context.Context, uuid string) (begins format.Version, b
 // placeOwn registers the broker's groups with a new cluster. There are more than two if it was restored from the backup of a cluster.
 func (n *Node) placeOwn(ctx context.Context) error {
 	v := n.registry.View()
-	if len(v.Groups) > 0 || len(v.Nodes) > 0 {
+	if len(v.Nodes) > 0 {
 		return nil
 	}
 	ids, err := entries.Groups(n.Logs.Store.DB)
@@ -53,7 +53,9 @@ func (n *Node) placeOwn(ctx context.Context) error {
 	}
 	groups := map[uint64]membership.Group{}
 	for _, id := range ids {
-		groups[id] = membership.Group{Members: []uint64{aloneNode}, First: []uint64{aloneNode}}
+		if _, placed := v.Groups[id]; !placed { // an interrupted start may have placed only some
+			groups[id] = membership.Group{Members: []uint64{aloneNode}, First: []uint64{aloneNode}}
+		}
 	}
 	if len(groups) == 0 {
 		return nil
