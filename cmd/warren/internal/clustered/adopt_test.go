@@ -27,6 +27,11 @@ func must(t *testing.T, err error) {
 // startEtcd runs an etcd until the test ends, and gives its endpoints.
 func startEtcd(t *testing.T) []string {
 	t.Helper()
+	return startEtcdWith(t, etcdmeta.EmbedOptions{})
+}
+
+func startEtcdWith(t *testing.T, o etcdmeta.EmbedOptions) []string {
+	t.Helper()
 	if !etcdmeta.CanEmbed {
 		t.Skip("this build has no etcd")
 	}
@@ -35,7 +40,7 @@ func startEtcd(t *testing.T) []string {
 	peer, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	must(t, errors.Join(client.Close(), peer.Close()))
-	o := etcdmeta.EmbedOptions{Name: "etcd", Dir: t.TempDir(), ClientURL: "http://" + client.Addr().String(), PeerURL: "http://" + peer.Addr().String()}
+	o.Name, o.Dir, o.ClientURL, o.PeerURL = "etcd", t.TempDir(), "http://"+client.Addr().String(), "http://"+peer.Addr().String()
 	etcd, err := etcdmeta.Embed(t.Context(), o)
 	must(t, err)
 	t.Cleanup(etcd.Close)
