@@ -10,7 +10,6 @@ import (
 type part struct {
 	guards []meta.Guard
 	ops    []clientv3.Op
-	free   []bool // for each op: it has no guard of its own
 }
 
 // divide splits a transaction that is too large into parts, in the order of its ops. The first part decides. Every part carries the guards
@@ -50,7 +49,6 @@ func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 		p := &list[len(list)-1]
 		p.guards = append(p.guards, own[i]...)
 		p.ops = append(p.ops, ops[i])
-		p.free = append(p.free, len(own[i]) == 0)
 	}
 	return list
 }
@@ -91,7 +89,7 @@ func (p *part) since(began int64) []clientv3.Op {
 	}
 	list := make([]clientv3.Op, len(p.ops))
 	for i, op := range p.ops {
-		if list[i] = op; !op.IsDelete() || !p.free[i] {
+		if list[i] = op; !op.IsDelete() {
 			continue
 		}
 		key := string(op.KeyBytes())
