@@ -227,3 +227,24 @@ func TestGuardsOfWhatIsBelow(t *testing.T) {
 		}
 	}
 }
+
+// TestAParentThatChangesBetweenTheParts stops the rest, whether it is guarded or lends its lease.
+func TestAParentThatChangesBetweenTheParts(t *testing.T) {
+	s := small(t, 6)
+	other := s.open(Options{})
+	for _, lends := range []bool{false, true} {
+		a := s.open(Options{MaxOps: 6})
+		parent := meta.Txn{Ops: []meta.Op{{Key: "parent", Ephemeral: true}}}
+		var txn meta.Txn
+		if revision := a.commit(parent); !lends {
+			txn.Guards = []meta.Guard{{Key: "parent", Revision: revision}}
+		}
+		for i := range 10 {
+			txn.Ops = append(txn.Ops, meta.Op{Key: fmt.Sprint("k", i), Ephemeral: lends, With: "parent"})
+		}
+		a.Client.KV = &between{a.Client.KV, func() { other.commit(parent) }}
+		if _, err := a.Commit(t.Context(), txn, nil); !errors.Is(err, meta.ErrConflict) || a.revisions()["k9"] != 0 {
+			t.Errorf("lends its lease %v: %q, %v", lends, a.all(), err)
+		}
+	}
+}

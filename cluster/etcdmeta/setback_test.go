@@ -85,3 +85,12 @@ func TestAWatchTellsNothingOfAnotherEtcd(t *testing.T) {
 		t.Errorf("the watch has told %q", said)
 	}
 }
+
+// TestEtcdIsSetBackByOneRevision: the next commit gets the revision that the mirror has already, so the watch would never deliver it.
+func TestEtcdIsSetBackByOneRevision(t *testing.T) {
+	a := newServer(t).open(Options{})
+	a.mirror.apply(writtenAt(a.Revision() + 1))
+	if _, err := a.Commit(t.Context(), meta.Txn{Ops: []meta.Op{put("y", "1")}}, nil); !errors.Is(err, ErrSetBack) {
+		t.Error(err)
+	}
+}
