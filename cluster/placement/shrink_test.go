@@ -32,3 +32,24 @@ func TestAGroupThatShrinksLeavesAVacatedNode(t *testing.T) {
 		t.Errorf("the group is to be on %v", g.Members)
 	}
 }
+
+// TestAGroupThatShrinksToOneCopyNeedsTheOtherNode: the remaining member may not have everything yet.
+func TestAGroupThatShrinksToOneCopyNeedsTheOtherNode(t *testing.T) {
+	v := nodes("", "")
+	v.Groups[1] = membership.Group{Members: []uint64{1, 2}, Size: 1}
+	if g := Assign(v, Wishes{})[1]; g.From != 2 {
+		t.Errorf("by the controller: %+v", g)
+	}
+	if g, err := DeleteMember(v, Wishes{}, 1, 2); err != nil || g.From != 2 {
+		t.Errorf("by an operator: %+v, %v", g, err)
+	}
+}
+
+// TestNoGroupBeginsOrIsLeftUnderStrength: node 4 was forgotten, and node 3, which could take its place, is down.
+func TestNoGroupBeginsOrIsLeftUnderStrength(t *testing.T) {
+	v := nodes("", "", "")
+	v.Groups[1], v.Alive[3] = membership.Group{Members: []uint64{1, 2, 4}, Size: 3}, false
+	if changed := Assign(v, Wishes{}); len(changed) > 0 {
+		t.Errorf("%+v", changed)
+	}
+}
