@@ -82,7 +82,7 @@ func TestTheOnlyNodeOfAClusterIsHeld(t *testing.T) {
 		var n watched
 		n.Store, n.Status = s, func() []raftlog.Status { return nil }
 		if inCluster {
-			n.Cluster = func() ([]uint64, []meta.KV, error) { return nil, nil, nil }
+			n.Cluster = func() ([]uint64, []meta.KV, int64, error) { return nil, nil, 0, nil }
 		}
 		if _, err := Gather([]Node{&n}, io.Discard, nothing); err != nil || n.held != inCluster {
 			t.Errorf("in a cluster: %t, held: %t, %v", inCluster, n.held, err)

@@ -41,7 +41,7 @@ var holds = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * t
 // errLetGo is returned when a node resumed writing before all had taken their snapshots.
 var errLetGo = errors.New("the nodes do not answer fast enough to be held at the same moment; try again when there is less to do")
 
-// Gather writes a backup of the nodes, which are all live nodes that hold groups. The metadata come from the first.
+// Gather writes a backup of the nodes, which are all live nodes that hold groups. The first must answer.
 func Gather(nodes []Node, to io.Writer, tell Progress) (r Result, err error) {
 	defer end(nodes)
 	nodes, shown, from, err := snapshotGroups(nodes)
@@ -58,7 +58,7 @@ func Gather(nodes []Node, to io.Writer, tell Progress) (r Result, err error) {
 	if err := w.put(appendBlock(nil, &block{kind: kindHead, data: head})); err != nil {
 		return r, err
 	}
-	if err := w.copy(nodes[0], 0); err != nil {
+	if err := w.copy(nodes[newestMetadata(shown)], 0); err != nil {
 		return r, err
 	}
 	for i, group := range r.Groups {
@@ -178,6 +178,16 @@ func known(shown []Shown) (groups []uint64) {
 	}
 	slices.Sort(groups)
 	return slices.Compact(groups)
+}
+
+// newestMetadata returns the node from which the metadata are copied. Older ones may lack the key that messages are sealed with.
+func newestMetadata(shown []Shown) (from int) {
+	for i := range shown {
+		if shown[i].Revision > shown[from].Revision {
+			from = i
+		}
+	}
+	return from
 }
 
 // choose returns the node from which each group is copied: the one with the newest log. A majority of the members must have answered: then

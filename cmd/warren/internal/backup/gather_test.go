@@ -216,7 +216,7 @@ func TestAMemberThatHasNothingYet(t *testing.T) {
 	}
 	source := &Source{
 		Node: 4, Store: s, Status: func() []raftlog.Status { return []raftlog.Status{{Group: 1}} },
-		Cluster: func() ([]uint64, []meta.KV, error) { return []uint64{1}, nil, nil },
+		Cluster: func() ([]uint64, []meta.KV, int64, error) { return []uint64{1}, nil, 0, nil },
 	}
 	if err := source.Hold("b", 0); err != nil {
 		t.Fatal(err)
@@ -269,5 +269,20 @@ func TestADamagedCopyIsTakenOnlyIfOthersMayLackWhatWasConfirmed(t *testing.T) {
 		if from, err := choose([]uint64{0}, shown); err != nil || from[0] != c.want {
 			t.Errorf("%s: %v, %v", name, from, err)
 		}
+	}
+}
+
+// TestTheMetadataAreTheNewestOfAllNodes: one that is cut off from etcd may lack a key that others seal with.
+func TestTheMetadataAreTheNewestOfAllNodes(t *testing.T) {
+	nodes, read := three(), false
+	ahead := nodes[1].(*stand)
+	ahead.shown.Revision = 1
+	_, err := Gather(nodes, io.Discard, func(_ int64, group, groups int) {
+		if group == groups { // which another node gives
+			read = ahead.given[0]
+		}
+	})
+	if err != nil || !read {
+		t.Errorf("the newest were read: %v, %v", read, err)
 	}
 }

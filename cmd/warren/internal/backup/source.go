@@ -24,7 +24,7 @@ type Source struct {
 	Store  *store.Store
 	Status func() []raftlog.Status
 	// Cluster returns the cluster's groups and its metadata, including at least every change that was answered before the call. Nil: the node is alone.
-	Cluster func() (groups []uint64, metadata []meta.KV, err error)
+	Cluster func() (groups []uint64, metadata []meta.KV, revision int64, err error)
 	// AllAlive reports whether no node that holds groups is down. It may be nil.
 	AllAlive func() bool
 	// Damaged reports whether the copy of a group is known to be damaged. It may be nil.
@@ -55,6 +55,7 @@ type Shown struct {
 	Groups []Member
 	// AllAlive: no node that holds groups is down.
 	AllAlive bool
+	Revision int64 // of the metadata of a cluster
 }
 
 // Member describes a node's copy of a group.
@@ -141,7 +142,7 @@ func (s *Source) Take(name string) (shown Shown, err error) {
 			return s.showAll(t, &shown)
 		}
 		shown.Format = max(shown.Format, format.V3) // the first release cannot serve the groups of a cluster alone
-		if shown.Known, t.pairs, err = s.Cluster(); err != nil {
+		if shown.Known, t.pairs, shown.Revision, err = s.Cluster(); err != nil {
 			return err
 		}
 		for _, of := range s.Status() {

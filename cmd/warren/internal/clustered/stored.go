@@ -32,12 +32,15 @@ func (n *Node) AllAlive() bool {
 	return true
 }
 
-// Stored returns the cluster's groups, and its metadata without ephemeral pairs. They include every change that was acknowledged to a
-// client, and possibly more.
-func (n *Node) Stored() (groups []uint64, metadata []meta.KV, err error) {
+// Stored returns the cluster's groups, and its metadata at a revision, without ephemeral pairs. They include every change that was
+// acknowledged to a client. If etcd answers, they include the others too: nodes seal with a vhost's new key as soon as they see it.
+func (n *Node) Stored() (groups []uint64, metadata []meta.KV, revision int64, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), answerTime)
+	defer cancel()
+	_ = n.metadata.CatchUp(ctx) // a backup must be possible without etcd
 	if !n.current.Holds() && !n.current.rights.Wait(nil, rights.Lasts) {
-		return nil, nil, errors.New("it cannot know whether its metadata are the newest: warren doctor says which nodes do not answer")
+		return nil, nil, 0, errors.New("it cannot know whether its metadata are the newest: warren doctor says which nodes do not answer")
 	}
-	pairs, _, err := n.metadata.Load(context.Background(), nil) // it only reads the mirror
-	return slices.Sorted(maps.Keys(n.registry.View().Groups)), slices.DeleteFunc(pairs, func(kv meta.KV) bool { return kv.Life != 0 }), err
+	pairs, revision, err := n.metadata.Load(context.Background(), nil) // it only reads the mirror
+	return slices.Sorted(maps.Keys(n.registry.View().Groups)), slices.DeleteFunc(pairs, func(kv meta.KV) bool { return kv.Life != 0 }), revision, err
 }
