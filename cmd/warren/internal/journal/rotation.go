@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/store"
 )
 
 // rotation moves a log file aside when it is large or old enough. The files that are kept are called as RabbitMQ's: NAME.0 is the newest,
@@ -92,6 +94,7 @@ func compress(name string) {
 	_ = os.Remove(name) // at worst both stay
 }
 
+// writeCompressed returns when the copy is on the disk, so that the original can go.
 func writeCompressed(to, from string) error {
 	in, err := os.Open(from)
 	if err != nil {
@@ -104,7 +107,7 @@ func writeCompressed(to, from string) error {
 	}
 	packer := gzip.NewWriter(out)
 	_, err = io.Copy(packer, in)
-	return errors.Join(err, packer.Close(), out.Close())
+	return errors.Join(err, packer.Close(), out.Sync(), out.Close(), store.SyncDir(filepath.Dir(to)))
 }
 
 // schedule is a recurring moment in local time. A field that is anyValue does not restrict it.
