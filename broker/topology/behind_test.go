@@ -173,3 +173,21 @@ func TestACopiedExchangeKeepsWhatItHolds(t *testing.T) {
 		}
 	}
 }
+
+// TestWhatIsMadeAgainInOneStepIsNewer, unlike what is only changed.
+func TestWhatIsMadeAgainInOneStepIsNewer(t *testing.T) {
+	w := newWorld(t)
+	c, first := w.Catalog(), w.Catalog().Revision+1
+	for i, created := range []int64{first, first, first + 2} {
+		e := meta.Event{Revision: first + int64(i)}
+		for _, section := range []string{sectionUser, sectionVHost} {
+			e.Changes = append(e.Changes, meta.KV{Key: section + "/a", Value: []byte("{}"), Revision: e.Revision, Created: created})
+		}
+		change, err := build(c, e, w.Node)
+		w.must(err)
+		c = change.Catalog
+		if user, vhost, want := c.User("a").NewerThan(first), c.VHost("a").NewerThan(first), created > first; user != want || vhost != want {
+			t.Errorf("step %d: the user is newer: %v, the vhost: %v", i, user, vhost)
+		}
+	}
+}

@@ -162,7 +162,10 @@ func (b *builder) put(kv parsedKV) error {
 		b.next.globals = b.next.globals.Set(kv.names[0], &Parameter{Name: kv.names[0], Revision: kv.Revision, Value: kv.Value})
 		return nil
 	case sectionUser:
-		u := &User{Name: kv.names[0], Revision: kv.Revision}
+		u := &User{Name: kv.names[0], Revision: kv.Revision, since: b.next.Revision}
+		if have := b.next.User(u.Name); have != nil && !slices.Contains(b.change.Users, u.Name) {
+			u.since = have.since
+		}
 		b.next.users = b.next.users.Set(u.Name, u)
 		return json.Unmarshal(kv.Value, &u.UserRecord)
 	case sectionVHost:
@@ -212,6 +215,9 @@ func (b *builder) putVHost(kv parsedKV) error {
 			parameters:        immutable.NewSortedMap[string, *Parameter](nil),
 		}
 		b.vhosts[v.Name], b.newVHosts[v.Name] = v, true
+	}
+	if b.newVHosts[v.Name] || slices.Contains(b.change.VHosts, v.Name) {
+		v.since = b.next.Revision
 	}
 	v.Revision = kv.Revision
 	v.VHostRecord = VHostRecord{}

@@ -40,6 +40,7 @@ type Catalog struct {
 type VHost struct {
 	Name     string
 	Revision int64
+	since    int64 // revision of this node's first Catalog that had it
 	VHostRecord
 	exchanges     *immutable.SortedMap[string, *Exchange]
 	queues        *immutable.SortedMap[string, *Queue]
@@ -52,6 +53,12 @@ type VHost struct {
 	deduplicating []string // names of deduplicating exchanges; never changed in place
 
 	consumerTimeoutMs int64 // same as the Catalog's
+}
+
+// NewerThan reports whether the vhost appeared after this node's Catalog of a revision. One of its name in that Catalog was another.
+// It is false for a nil VHost, and for revision 0.
+func (v *VHost) NewerThan(revision int64) bool {
+	return v != nil && revision != 0 && v.since > revision
 }
 
 // VHostRecord is the stored form of a vhost.
@@ -183,8 +190,12 @@ type Edge struct {
 type User struct {
 	Name     string
 	Revision int64
+	since    int64 // revision of this node's first Catalog that had it
 	UserRecord
 }
+
+// NewerThan is like VHost.NewerThan.
+func (u *User) NewerThan(revision int64) bool { return u != nil && revision != 0 && u.since > revision }
 
 // UserRecord is the stored form of a user.
 type UserRecord struct {
