@@ -99,6 +99,7 @@ const reasonMax = 400
 
 // try asks one link of the chain.
 func (a *Authority) try(ctx context.Context, step Step, c *Credentials) (Principal, error) {
+	before := a.Catalog()
 	who, err := a.account(ctx, step.Who, c)
 	if err != nil {
 		return Principal{}, err
@@ -115,6 +116,9 @@ func (a *Authority) try(ctx context.Context, step Step, c *Credentials) (Princip
 		}
 	}
 	p := Principal{user: who.Name, opened: a.Opened}
+	if who.kept && before.User(p.user) != nil {
+		p.checked = before.Revision
+	}
 	if !who.kept || !may.kept {
 		p.rights = newRights(a, who, may)
 	}

@@ -15,6 +15,7 @@ type Principal struct {
 	operator bool
 	opened   Opened
 	rights   *rights // nil: the Catalog alone decides
+	checked  int64   // revision of the Catalog that authenticated the user; 0: none did
 }
 
 // System is the broker itself, which may do everything.
@@ -22,6 +23,11 @@ var System = topology.Unlimited("rmq-internal")
 
 // Name is the user's name.
 func (p Principal) Name() string { return p.user }
+
+// replaced reports whether the user was deleted since the login, and another has the name. The login gets none of that one's rights.
+func (p Principal) replaced(c *topology.Catalog) bool {
+	return p.checked != 0 && c.User(p.user).NewerThan(p.checked)
+}
 
 // Opened lists which of the exchanges that report on all vhosts the operator has enabled, as is required in RabbitMQ. Permissions govern
 // reading from an enabled one; the others are restricted to administrators.
@@ -41,7 +47,7 @@ func (p Principal) Authorize(c *topology.Catalog, vhost string, o topology.Opera
 	}
 	hidden := kind == "exchange" && o == topology.Read && p.opened.hides(name) && !p.HasTag(c, "administrator")
 	err := ErrRefused
-	if v := c.VHost(vhost); !hidden && v != nil {
+	if v := c.VHost(vhost); !hidden && v != nil && !p.replaced(c) {
 		if p.InCatalog() {
 			if v.Permission(p.user).Permits(o, name) {
 				return nil
@@ -103,7 +109,7 @@ func (p Principal) Enter(c *topology.Catalog, vhost string) *protocol.Error {
 
 func (p Principal) enter(c *topology.Catalog, vhost string) error {
 	switch v := c.VHost(vhost); {
-	case v == nil:
+	case v == nil, p.replaced(c):
 	case p.operator || p.InCatalog() && v.Permission(p.user) != nil:
 		return nil
 	case !p.InCatalog():
@@ -124,6 +130,9 @@ func (p Principal) HasTag(c *topology.Catalog, tags ...string) bool {
 	if p.operator {
 		return true
 	}
+	if p.replaced(c) {
+		return false
+	}
 	if p.rights != nil {
 		return p.rights.hasTag(c, tags)
 	}
@@ -137,7 +146,7 @@ func (p Principal) Tags(c *topology.Catalog) []string {
 	if p.operator {
 		tags = append(tags, "administrator")
 	}
-	if u := c.User(p.user); u != nil && (p.rights == nil || p.rights.keptTags) {
+	if u := c.User(p.user); u != nil && !p.replaced(c) && (p.rights == nil || p.rights.keptTags) {
 		tags = append(tags, u.Tags...)
 	}
 	if p.rights != nil {
