@@ -58,10 +58,10 @@ func (b *Broker) deposit(ctx context.Context, list []jsonline.Message) (refused 
 	targets, groups, pairs := make([]queue.ID, len(list)), make([]uint64, len(list)), b.keys.Pairs()
 	for i := range list {
 		q := depositedIn(c, &list[i])
-		if q == nil {
+		if q == nil || list[i].QueueID != 0 && list[i].QueueID != q.ID {
 			return nil, fmt.Errorf("%w: %q in vhost %q", ErrNoQueue, list[i].Queue, list[i].VHost)
 		}
-		p, err := pairs.Of(q.VHost)
+		p, err := pairs.Of(c.VHost(q.VHost))
 		if err != nil {
 			return nil, err
 		}

@@ -106,6 +106,9 @@ func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) 
 	return x, nil
 }
 
+// VHost returns the vhost of the exchange that Exchange returned last.
+func (p *Publisher) VHost() *topology.VHost { return p.last.vhost }
+
 // Route returns where a message with this key goes from the exchange that Exchange returned last, or rejects a key that the user may not
 // use there. key, more and properties are borrowed. For seed, see matching.Message.
 func (p *Publisher) Route(key []byte, more []string, properties protocol.Properties, seed uint64) (*routing.Route, *protocol.Error) {

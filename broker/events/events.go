@@ -83,6 +83,7 @@ type announcement struct {
 	props                protocol.Properties
 	body                 []byte
 	change               *change
+	revision             int64 // of a trace: see Passing
 }
 
 // change holds the events of one metadata change. Their messages are built when it is dequeued.
@@ -298,7 +299,7 @@ func (a *Announcer) publish(one *announcement) {
 		return
 	}
 	p := a.publisher(one.vhost)
-	if _, refusal := p.Exchange([]byte(one.exchange)); refusal != nil {
+	if _, refusal := p.Exchange([]byte(one.exchange)); refusal != nil || p.VHost().NewerThan(one.revision) {
 		return // the vhost is gone
 	}
 	m := message.Message{
@@ -312,7 +313,7 @@ func (a *Announcer) publish(one *announcement) {
 	if refusal != nil || route.Empty() {
 		return
 	}
-	keys, err := a.pairs.Of(one.vhost)
+	keys, err := a.pairs.Of(p.VHost())
 	if err != nil {
 		a.Logger.Error().Err(err).Str("exchange", one.exchange).Msg("an announcement cannot be sealed")
 		return

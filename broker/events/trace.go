@@ -12,6 +12,7 @@ import (
 // Passing is a message in transit, for the firehose. Its slices are borrowed.
 type Passing struct {
 	VHost, User, Connection string
+	Revision                int64 // of a Catalog that had the vhost: a later one of its name gets no trace
 	Channel                 uint16
 	Exchange, RoutingKey    []byte
 	Properties              protocol.Properties
@@ -60,7 +61,7 @@ func (a *Announcer) trace(p *Passing, key string, more protocol.Field) {
 		{Key: "user", Value: p.User},
 		more,
 	}.Raw()}
-	one := announcement{vhost: p.VHost, exchange: traceExchange, key: check.Shortened(key), props: list.Append(nil), body: p.Body}
+	one := announcement{vhost: p.VHost, exchange: traceExchange, key: check.Shortened(key), props: list.Append(nil), body: p.Body, revision: p.Revision}
 	if a.room.Acquire(a.ctx, one.size()) != nil {
 		return // closed
 	}

@@ -101,6 +101,9 @@ func (f *Forwarder) fetch(id queue.ID) {
 	if o.fetching || !o.more || len(o.flight)+len(o.stuck) >= flightMax || o.bytes > min(o.share, f.load.left()) {
 		return
 	}
+	if c := f.env.Catalog(); c.QueueByID(uint64(id)) != nil {
+		o.listed = c.Revision
+	}
 	o.fetching, o.more = true, false // new letters will wake it again
 	f.line = append(f.line, request{queue: id, of: o, from: o.next, most: o.share - o.bytes})
 }

@@ -72,6 +72,7 @@ type Forwarder struct {
 // outbox is the forwarding state of one queue.
 type outbox struct {
 	key      queue.SessionKey    // the session key that it publishes under
+	listed   int64               // revision of a Catalog that had the queue; 0: none was seen
 	next     uint64              // number of the first letter that was not fetched
 	fetching bool                // a fetch has been requested
 	more     bool                // there is more than was fetched

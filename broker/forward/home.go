@@ -100,8 +100,8 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 	if !arrives(c, route, m) {
 		return letter{back: true}
 	}
-	p, err := f.pairs.Of(vhost)
-	if err != nil { // sealing.Keys.Watch logs it
+	p, err := f.pairs.Of(c.VHost(vhost))
+	if err != nil { // sealing.Keys.Watch logs it, or the next attempt finds the vhost deleted
 		return letter{refused: true, keep: true}
 	}
 	m.Sealer = p.Sealer

@@ -27,6 +27,9 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	if l.To != nil {
 		return f.move(c, from, &m, l)
 	}
+	if o := f.queues[from.ID]; o != nil && replaced(c, from.VHost, from.ID, o.listed) {
+		return letter{}
+	}
 	if l.Reason == queue.Due {
 		return f.release(c, from, &m, l.Number)
 	}
@@ -64,6 +67,11 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 		return letter{refused: true, keep: true}
 	}
 	return f.gather(route, &copied, from, l.Number, sent)
+}
+
+// replaced reports whether a queue that existed at a revision is gone, and another vhost has the name of its own.
+func replaced(c *topology.Catalog, vhost string, id queue.ID, revision int64) bool {
+	return c.Revision != revision && c.VHost(vhost).NewerThan(revision) && c.QueueByID(uint64(id)) == nil
 }
 
 // route finds where a dead letter goes: through the dead-letter exchange, by the configured key or else by all keys it was published with.

@@ -59,7 +59,12 @@ func negateDelay(props []byte) []byte {
 // Replay sends the messages in an exchange's recent history to the destination of a new binding, with additional flags. It runs on the
 // goroutine of g, which holds them in s. They go through a door, so that they survive a leader change of the target queues.
 func Replay(env *Env, g *group.Group, s *queue.Set, x *topology.Exchange, e *topology.Edge, flags uint16, door *dispatch.Door) {
-	p, err := env.Keys.Pairs().Of(x.VHost)
+	c := env.Catalog()
+	v := c.VHost(x.VHost)
+	if v == nil || replaced(c, x.VHost, queue.ID(x.Memory.ID), e.Revision) {
+		return
+	}
+	p, err := env.Keys.Pairs().Of(v)
 	if err != nil {
 		env.Logger.Error().Err(err).Str("exchange", x.Name).Msg("nothing is replayed")
 		return
@@ -76,15 +81,14 @@ func Replay(env *Env, g *group.Group, s *queue.Set, x *topology.Exchange, e *top
 			return true
 		}
 		m.Flags |= flags
-		env.deliver(e, &m, s.Format() < format.V3, door)
+		env.deliver(v, e, &m, s.Format() < format.V3, door)
 		return true
 	})
 }
 
 // deliver sends one message to the destination of a binding.
-func (env *Env) deliver(e *topology.Edge, m *message.Message, old bool, door *dispatch.Door) {
+func (env *Env) deliver(v *topology.VHost, e *topology.Edge, m *message.Message, old bool, door *dispatch.Door) {
 	m.Flags &^= message.FlagProducer | message.FlagLetter
-	v := env.Catalog().VHost(e.VHost)
 	route := &routing.Route{}
 	if e.ToExchange {
 		if x := v.Exchange(e.Destination); x != nil {

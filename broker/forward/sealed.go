@@ -12,10 +12,11 @@ import (
 // open parses a letter. In an encrypted vhost it is sealed again on publishing, because its headers change. If the keys are unavailable, it
 // waits in its outbox.
 func (f *Forwarder) open(from *queue.Origin, l *fetched, m *message.Message) (opened, waits bool) {
-	if from.Ended && keyIsGone(f.env.Catalog().VHost(from.VHost), l.data) {
+	v := f.env.Catalog().VHost(from.VHost)
+	if from.Ended && keyIsGone(v, l.data) {
 		return false, false
 	}
-	p, err := f.pairs.Of(from.VHost)
+	p, err := f.pairs.Of(v)
 	if err != nil { // sealing.Keys.Watch logs it, once for all letters
 		return false, true
 	}

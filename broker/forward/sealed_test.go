@@ -102,7 +102,7 @@ func TestLettersWithANewKeyHoldUpNoOthers(t *testing.T) {
 		service := &lacking{Service: master}
 		keys := sealing.New(sealing.Env{Service: service, Catalog: editor.Catalog, Patience: patience})
 		f := &Forwarder{env: &Env{Catalog: editor.Catalog}, pairs: keys.Pairs()}
-		if _, err := f.pairs.Of("v"); err != nil {
+		if _, err := f.pairs.Of(editor.Catalog().VHost("v")); err != nil {
 			t.Fatal(err)
 		}
 		service.away = true

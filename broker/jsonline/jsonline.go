@@ -21,6 +21,8 @@ type Message struct {
 	Uncertain bool
 	// Held means that the message is in the hidden queue of the exchange named Queue.
 	Held bool
+	// QueueID, unless it is 0, keeps the message out of a later queue of the same name. It is not part of a line.
+	QueueID uint64
 	message.Message
 }
 

@@ -115,7 +115,7 @@ func TestPairsLetGoOfTheKeysOfVHostsThatAreGone(t *testing.T) {
 	editor := encryptedVHosts(t, s, names...)
 	pairs := New(Env{Service: s, Catalog: editor.Catalog}).Pairs()
 	for _, name := range names {
-		_, opened := pairs.Of(name)
+		_, opened := pairs.Of(editor.Catalog().VHost(name))
 		_, deleted := editor.DeleteVHost(context.Background(), name)
 		if err := errors.Join(opened, deleted); err != nil {
 			t.Fatal(err)
@@ -131,7 +131,7 @@ func TestKeysFitOneVHost(t *testing.T) {
 	ctx, s := t.Context(), masterOf(t, 1)
 	editor := encryptedVHosts(t, s, "v")
 	pairs := New(Env{Service: s, Catalog: editor.Catalog}).Pairs()
-	old, err := pairs.Of("v")
+	old, err := pairs.Of(editor.Catalog().VHost("v"))
 	if err := errors.Join(err, editor.RenewVHostKey(ctx, "v")); err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +144,7 @@ func TestKeysFitOneVHost(t *testing.T) {
 	if err := old.keys.open(ctx, s, renewed.Keys); err != nil || old.keys.Fits(next) {
 		t.Errorf("the old keys fit the next vhost, or: %v", err)
 	}
-	if p, err := pairs.Of("v"); err != nil || !p.keys.Fits(next) {
+	if p, err := pairs.Of(editor.Catalog().VHost("v")); err != nil || !p.keys.Fits(next) {
 		t.Errorf("the pair has the old keys, or: %v", err)
 	}
 }

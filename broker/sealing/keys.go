@@ -60,6 +60,18 @@ func (k *Keys) VHost(ctx context.Context, name string) (*VHost, error) {
 	return k.refresh(ctx, name)
 }
 
+// Of is VHost for a vhost from any Catalog, or nil. It fails if an encrypted one has been deleted since: its messages must not pass for plain ones.
+func (k *Keys) Of(ctx context.Context, record *topology.VHost) (*VHost, error) {
+	if record == nil || !record.Encrypted() {
+		return nil, nil
+	}
+	v, err := k.VHost(ctx, record.Name)
+	if err == nil && !v.Fits(record) {
+		return nil, fmt.Errorf("vhost %q is deleted", record.Name)
+	}
+	return v, err
+}
+
 // refresh is VHost for a caller that needs the newest keys.
 func (k *Keys) refresh(ctx context.Context, name string) (*VHost, error) {
 	record := k.ifEncrypted(name)

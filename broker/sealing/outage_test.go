@@ -35,7 +35,7 @@ func TestAnOpenVHostDoesNotWaitForAFrozenService(t *testing.T) {
 		look := func() { k.look(t.Context(), map[string]time.Time{}) }
 		takes := func(most time.Duration) Pair {
 			began := time.Now()
-			p, err := k.Pairs().Of("v")
+			p, err := k.Pairs().Of(editor.Catalog().VHost("v"))
 			if took := time.Since(began); err != nil || took > most {
 				t.Errorf("the keys take %v, want %v: %v", took, most, err)
 			}

@@ -303,6 +303,7 @@ func (r *reader) admit(vhost string) *protocol.Error {
 		return refusal
 	}
 	c = r.env.Editor.Catalog() // the registry reports later deletions; this sees the earlier ones
+	r.admitted = c.Revision
 	if refusal := r.principal.Enter(c, vhost); refusal != nil || r.local {
 		return refusal
 	}

@@ -126,6 +126,7 @@ type Session struct {
 	principal  auth.Principal
 	vhost      string
 	keys       *sealing.VHost // of the vhost; nil: it is not encrypted
+	admitted   int64          // revision of the Catalog that let it into its vhost
 	entered    string         // vhost that counts the connection; guarded by the registry
 	opened     int            // channels counted toward the user's limit; guarded by the registry
 	source     string         // the client's address; "" if it is local, or has left

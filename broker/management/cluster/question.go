@@ -228,11 +228,12 @@ func (s *Self) keysFor(ctx context.Context, args any) (*sealing.VHost, error) {
 	if !is {
 		return nil, nil
 	}
-	q := s.Editor.Catalog().QueueByID(p.OfQueue())
+	c := s.Editor.Catalog()
+	q := c.QueueByID(p.OfQueue())
 	if q == nil {
 		return nil, api.ErrNotFound
 	}
-	return s.Keys.VHost(ctx, q.VHost)
+	return s.Keys.Of(ctx, c.VHost(q.VHost))
 }
 
 // encodeAnswer returns the bytes to send for an answer.

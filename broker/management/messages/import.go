@@ -187,7 +187,7 @@ func (in *messageImport) check(m *jsonline.Message) error {
 	return in.withinLimits(m)
 }
 
-// mayPut returns an error if the user may not put anything into a message's queue.
+// mayPut returns an error if the user may not put anything into a message's queue. Otherwise it ties the message to that queue.
 func (in *messageImport) mayPut(m *jsonline.Message) error {
 	kind := "queue"
 	if m.Held {
@@ -207,11 +207,13 @@ func (in *messageImport) mayPut(m *jsonline.Message) error {
 	case m.Held && v.Exchange(m.Queue).Internal && !in.Principal.IsOperator():
 		return fmt.Errorf("cannot publish to internal exchange '%s' in vhost '%s'", m.Queue, m.VHost)
 	case m.Held:
+		m.QueueID = v.Exchange(m.Queue).Memory.ID
 		return nil
 	}
 	if refusal := v.Queue(m.Queue).Locked(topology.Owner{}); refusal != nil {
 		return errors.New(refusal.Text)
 	}
+	m.QueueID = v.Queue(m.Queue).ID
 	return nil
 }
 

@@ -33,7 +33,7 @@ func (o *opener) parse(record []byte, vhost string, queue uint64, m *message.Mes
 	if vhost == "" {
 		return o.parseAny(record, m)
 	}
-	p, closed := o.pairs.Of(vhost)
+	p, closed := o.pairs.Of(o.names.VHost(vhost))
 	if closed != nil {
 		return &closedError{vhost, closed}
 	}
