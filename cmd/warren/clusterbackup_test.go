@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -175,4 +176,22 @@ func stillThere(t *testing.T, p *process) {
 			t.Fatalf("message %d is %+v", i, d)
 		}
 	}
+}
+
+// TestABackupOfAClusterNeedsNoEtcd: it is wanted most when something is broken.
+func TestABackupOfAClusterNeedsNoEtcd(t *testing.T) {
+	l := startLosing(t)
+	ch := l.nodes[0].channel()
+	_, err := ch.QueueDeclare("still", true, false, false, false, nil)
+	must(t, err)
+	for i := range 200 {
+		put(t, ch, "", "still", complete(i))
+	}
+	must(t, l.front.cmd.Process.Signal(syscall.SIGSTOP))
+	defer func() { must(t, l.front.cmd.Process.Signal(syscall.SIGCONT)) }()
+
+	file, dir := filepath.Join(l.dir, "backup"), filepath.Join(l.dir, "copy")
+	command(t, "backup", "--data-dir", filepath.Join(l.dir, "n1"), file)
+	command(t, "restore", file, dir)
+	stillThere(t, run(t, l.dir, "--data-dir", dir))
 }
