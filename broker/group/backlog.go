@@ -15,13 +15,17 @@ import (
 //
 //  1. sendEvent puts a delivery into its consumer's line; later events for that consumer queue up after it.
 //  2. fetch reads the bytes in log order, so that an entry that serves many consumers is read once. It reads a little at a time, and the
-//     log continues between rounds.
+//     log continues between rounds. Now and then every line has a turn, so that older messages do not starve newer ones.
 //  3. A session without capacity is parked until its inbox wakes it. Sessions that wait for the connection to the same node take turns.
 
 const (
 	// fetchReads and fetchBytes bound a round of fetch.
 	fetchReads = 64
 	fetchBytes = 1 << 20
+	// orderedRounds is how many rounds in pure log order follow for each round that a turn took. A turn may read an entry once more.
+	orderedRounds = 3
+	// orderedMax bounds the rounds between two turns, however long the last one took.
+	orderedMax = 1024
 	// readMs limits the duration of a round of reads. A read that misses the page cache may take milliseconds, and blocks the whole group.
 	readMs = 3
 	// copyBelow: reads shorter than this are copied, so that they do not keep a whole entry in memory.
@@ -34,7 +38,9 @@ type backlog struct {
 	lines     lines  // of sessions that are not parked
 	fetching  bool   // a round of fetch is scheduled
 	rereading bool   // a retry of stalled lines is scheduled
-	turn      uint64 // see TakeTurns
+	turn      uint64 // lines of earlier turns come first: see planRound and TakeTurns
+	share     int    // bytes that a line is served in this turn; at least one delivery
+	ordered   int    // rounds until the next turn
 }
 
 // laggingSession is a session with deliveries that wait for their bytes.
@@ -52,7 +58,8 @@ type line struct {
 	rest     packedEffects
 	listed   bool   // it is in the heap
 	stalled  bool   // the last read of its front failed
-	turn     uint64 // the turn in which it was created or last served
+	turn     uint64 // the turn in which it was created or last had its share
+	served   int    // bytes since then; a short read counts as its part of a round
 }
 
 // lines is a heap of lines, ordered by turn and then by the log position of their next bytes.
@@ -177,12 +184,29 @@ func (g *Group) fetch() {
 			continue
 		}
 		l.stalled = false
+		l.served += max(len(data), fetchBytes/fetchReads)
 		g.unpin(&e)
 		g.advance(l, e.Count)
 	}
 	g.outgo.send(g.inboxes)
+	b.planRound()
 	g.fetchSoon()
 }
+
+// planRound begins a new turn if lines still wait and log order has had its rounds. Each line then gets as much as one round reads.
+func (b *backlog) planRound() {
+	switch {
+	case len(b.lines) == 0:
+	case b.lines[0].turn < b.turn:
+		b.ordered = min(b.ordered+orderedRounds, orderedMax)
+	case b.ordered > 0:
+		b.ordered--
+	default:
+		b.beginTurn(fetchBytes)
+	}
+}
+
+func (b *backlog) beginTurn(share int) { b.turn, b.share, b.ordered = b.turn+1, share, orderedRounds }
 
 // bytesOf copies short data, so that it does not keep a larger buffer alive.
 func bytesOf(data []byte) []byte {
@@ -206,7 +230,9 @@ func (g *Group) advance(l *line, n uint32) {
 	for !l.rest.empty() {
 		l.front = l.rest.pop()
 		if hasPayload(l.front.Kind) {
-			l.turn = g.backlog.turn
+			if b := &g.backlog; l.turn == b.turn || l.served >= b.share {
+				l.turn, l.served = b.turn, 0
+			}
 			heap.Fix(&g.backlog.lines, 0)
 			return
 		}
@@ -229,7 +255,7 @@ func (g *Group) HasRoom(to queue.SessionKey) {
 // of a backlog would starve consumers of new messages.
 func (g *Group) TakeTurns(sessions []queue.SessionKey) {
 	_ = g.log.Do(func() {
-		g.backlog.turn++
+		g.backlog.beginTurn(0)
 		for _, to := range sessions {
 			g.unpark(to)
 		}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
@@ -203,4 +204,25 @@ func TestSlowReadsLeaveRoomForTheRestOfTheGroup(t *testing.T) {
 	for got := 0; got < messages; {
 		got += len(w.said())
 	}
+}
+
+// TestOldMessagesLeaveReadsForNewerOnes: a consumer does not wait until another has read its whole backlog from the disk.
+func TestOldMessagesLeaveReadsForNewerOnes(t *testing.T) {
+	const old, newer = 4000, 200
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.editor.Listen(func(c topology.Change) { w.group.Follow(c.Queues) })
+		one, two := w.declare("old").ID, w.declare("newer").ID
+		w.publish(0, one, slices.Repeat([]string{"a", "bb"}, old/2)...) // each is a read of its own
+		w.publish(0, two, slices.Repeat([]string{"a", "bb"}, newer/2)...)
+		synctest.Wait()
+		w.host.cold.Store(true)
+		w.propose(&queue.Attach{Queue: queue.ID(one), Consumer: 1, Window: 1 << 20}, &queue.Attach{Queue: queue.ID(two), Consumer: 2, Window: 1 << 20})
+		synctest.Wait()
+		got := w.said()
+		first, last := slices.Index(got, delivery(1, "a", 2)), slices.Index(got, delivery(newer, "bb", 2))
+		if len(got) != old+newer || first > old/10 || last > old/2 {
+			t.Errorf("of %d deliveries, the newer messages are from %d to %d", len(got), first, last)
+		}
+	})
 }
