@@ -88,3 +88,42 @@ func TestTheLogHasTheOffsetOfAMessageThatCannotBeDecoded(t *testing.T) {
 		t.Error(log.String())
 	}
 }
+
+// damagedDisk is logs that have nothing in memory, and cannot read the message with the body "damaged".
+type damagedDisk struct{ oplog.Host }
+
+func (d damagedDisk) Open(group uint64, members []uint64, m oplog.Machine) (oplog.Log, error) {
+	log, err := d.Host.Open(group, members, m)
+	return damagedDiskLog{log}, err
+}
+
+type damagedDiskLog struct{ oplog.Log }
+
+func (damagedDiskLog) Near(oplog.Span) ([]byte, bool) { return nil, false }
+
+func (l damagedDiskLog) Read(s oplog.Span) ([]byte, error) {
+	data, err := l.Log.Read(s)
+	if strings.Contains(string(data), "damaged") {
+		return nil, oplog.ErrDamaged
+	}
+	return data, err
+}
+
+// TestAPacedReaderGetsAllBeforeADamagedMessage and nothing after it: the operator goes on from the offset in the log.
+func TestAPacedReaderGetsAllBeforeADamagedMessage(t *testing.T) {
+	disk := damagedDisk{&oplog.DirectHost{Clock: func() int64 { return 1_800_000_000_000 }}}
+	b := start(t, func(c *broker.Config) { c.Log, c.Logger = disk, new(zerolog.Nop()) })
+	wish := topology.PolicyWish{Pattern: "^s$", Definition: map[string]any{"max-deliver-rate": json.Number("1000")}}
+	must[bool](t)(b.Editor().PutPolicy(t.Context(), "/", "p", false, wish))
+	c := streaming(t, b)
+	list := bodies("s", 0, 610)
+	list[600].body = "damaged"
+	c.publish(1, list...)
+	c.count(1, "s")
+	c.consume(1, protocol.BasicConsume{Queue: "s", Arguments: protocol.Table{fromFirst}.Raw()})
+	c.wantOffsets(0, 600)
+	expect[*protocol.BasicCancel](c, 1)
+	c.consume(1, protocol.BasicConsume{Queue: "s", Arguments: protocol.Table{{Key: "x-stream-offset", Value: int64(601)}}.Raw()})
+	c.wantOffsets(601, 610)
+	c.count(1, "s")
+}

@@ -332,6 +332,15 @@ func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
 	w.takeGot(c, len(m.Props)+len(m.Body))
 }
 
+// cancelInOrder is cancelled, except that a stream's reader first gets what waits for it before an unreadable message.
+func (w *writer) cancelInOrder(e *group.Event) {
+	if c := w.consumers[e.Consumer]; c != nil && c.reads() && c.queueType == stats.Stream && e.Outcome == queue.Empty && len(c.early) > 0 {
+		c.early = append(c.early, *e)
+		return
+	}
+	w.cancelled(e)
+}
+
 // cancelled handles a consumer that its queue has cancelled, and notifies the client if it supports that.
 func (w *writer) cancelled(e *group.Event) {
 	c := w.consumers[e.Consumer]

@@ -46,6 +46,9 @@ func (w *writer) pass(c *consumer, e *group.Event) {
 	switch {
 	case c.throttled:
 		c.early = append(c.early, *e)
+	case e.Kind == queue.Cancelled: // see cancelInOrder
+		w.cancelled(e)
+		w.returnUnseen(c)
 	case w.paces(c) && e.NoAck == c.queueNoAck:
 		w.passPaced(c, e)
 	default:

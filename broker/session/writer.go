@@ -218,7 +218,7 @@ func (w *writer) event(e *group.Event) {
 			answer(*e)
 		}
 	case queue.Cancelled:
-		w.cancelled(e)
+		w.cancelInOrder(e)
 	case queue.Resumed:
 		w.resumed(e)
 	case queue.Applied, queue.DontWait: // in the middle of a batch of events: see Post
