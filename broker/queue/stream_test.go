@@ -124,3 +124,19 @@ func TestALongScanHoldsUpNoOtherReader(t *testing.T) {
 		}
 	}
 }
+
+// TestALateTickPausesNoScan, unless retention is overdue: that waits for a policy that may have changed.
+func TestALateTickPausesNoScan(t *testing.T) {
+	for maxAge, goesOn := range map[int64]bool{None: true, 60_000: true, 100: false} {
+		w := streamOf(t, format.V3, scanMax+2, true)
+		w.beginSegment(None)
+		config, _ := w.set.Config(1)
+		config.MaxAgeMs = maxAge
+		w.do(reading, &Configure{Queue: 1, Config: config}, &Configured{Revision: 1}, readerFrom(1, 0, scanMax+1))
+		w.now += 2 * lateMs
+		got := offsetsFor(1, w.do(reading, &Tick{}))
+		if first := w.set.queues[1].stream.First(); (got != nil) != goesOn || first != 0 {
+			t.Errorf("max-age %d: the reader has %v, and the stream begins at %d", maxAge, got, first)
+		}
+	}
+}

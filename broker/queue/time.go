@@ -37,8 +37,11 @@ const (
 
 // awaitsMetadata reports whether a queue with a missed alarm gets that grace period. It does if other nodes also change the metadata, as
 // Configured shows, and the queue would be deleted or could drop messages for good. It does not if expired messages would cause new ones to
-// be rejected.
+// be rejected, or if the alarm only continues a stream's scan.
 func (s *Set) awaitsMetadata(q *queue) bool {
+	if due := q.due(s.format); q.scanning && (due == 0 || due > s.now) {
+		return false
+	}
 	c := q.config
 	return s.configured != 0 && (s.unusedTooLong(q) || !c.DeadLetter && c.Type != Relay && !c.Dedup && !q.refuses())
 }
