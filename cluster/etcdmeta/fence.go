@@ -34,6 +34,14 @@ func (s *Store) ShutOut() {
 	s.fence.raiseSoon()
 }
 
+// Fence raises the fence. If it succeeds, no transaction that any node sent before the call takes effect later. A full etcd refuses it.
+func (s *Store) Fence(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	_, unanswered, _ := s.fence.state()
+	return unavailable(s.writeFence(ctx, unanswered))
+}
+
 func (s *Store) fenceKey() string { return strings.TrimSuffix(s.Prefix, "/") + ".fence" }
 
 func (f *fence) state() (reached int64, unanswered uint64, open bool) {
@@ -94,10 +102,16 @@ func (s *Store) raiseFence(ctx context.Context) error {
 	if !open {
 		return nil
 	}
-	response, err := s.sendOnce(ctx, nil, []clientv3.Op{clientv3.OpPut(s.fenceKey(), "")}, nil)
+	err := s.writeFence(ctx, unanswered)
 	if errors.Is(err, rpctypes.ErrNoSpace) { // deletions must get through, to free space
 		return nil
 	}
+	return err
+}
+
+// writeFence writes the key, which shuts out so many unanswered transactions of this Store.
+func (s *Store) writeFence(ctx context.Context, unanswered uint64) error {
+	response, err := s.sendOnce(ctx, nil, []clientv3.Op{clientv3.OpPut(s.fenceKey(), "")}, nil)
 	if err == nil {
 		s.fence.noteRaised(response.Header.Revision, unanswered)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -130,5 +131,27 @@ func TestAnotherNodeShutsOutWhatAFrozenOneHasSent(t *testing.T) {
 	b.commit(meta.Txn{Ops: []meta.Op{put("x", "new")}})
 	if response, err := way.kept.Commit(); err != nil || response.Succeeded {
 		t.Errorf("the late deletion is done: %v", err)
+	}
+}
+
+// TestFenceSucceedsOnlyIfItShutsOut what another node has sent. A full etcd still applies deletions.
+func TestFenceSucceedsOnlyIfItShutsOut(t *testing.T) {
+	s, _ := smallServer(t)
+	a, b := s.open(Options{}), s.open(Options{})
+	way := &frozen{KV: a.Client.KV, fails: make(chan error, 1)}
+	a.Client.KV = way
+	way.fails <- context.DeadlineExceeded
+	if _, err := a.sendFenced(t.Context(), nil, []clientv3.Op{clientv3.OpDelete(a.Prefix + "x")}, nil); err == nil {
+		t.Fatal("it is answered")
+	}
+	if err := b.Fence(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if response, err := way.kept.Commit(); err != nil || response.Succeeded {
+		t.Errorf("the late deletion is done: %v", err)
+	}
+	b.fillUp(strconv.Itoa)
+	if err := b.Fence(t.Context()); !errors.Is(err, meta.ErrUnavailable) {
+		t.Errorf("with a full etcd: %v", err)
 	}
 }
