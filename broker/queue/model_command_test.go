@@ -233,7 +233,7 @@ func (m *model) command(c Command) {
 			if c.Config.ExpiresMs != q.c.ExpiresMs && !q.quorum() {
 				q.lastUse = max(q.lastUse, m.now)
 			}
-			q.configure(c.Config)
+			q.configure(c.Config, m.format >= format.V3)
 			if !m.beginning {
 				m.endSlow(q)
 				m.settle(q)
@@ -315,7 +315,7 @@ func (m *model) declare(c *Declare) {
 		if q != nil {
 			again.outbox, again.buried = q.outbox, max(q.buried, again.buried)
 		}
-		again.configure(c.Config)
+		again.configure(c.Config, m.format >= format.V3)
 		m.queues[c.Queue] = again
 		m.arrive(again)
 	case !q.quorum():

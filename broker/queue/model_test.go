@@ -177,10 +177,11 @@ func (m *model) live(id ID) *modelQueue {
 func (q *modelQueue) quorum() bool { return q.c.Type == Quorum }
 
 // configure takes what a policy can set, without what cannot be.
-func (q *modelQueue) configure(c Config) {
+func (q *modelQueue) configure(c Config, streamsClose bool) {
 	c.Type, c.SingleActive, c.AutoDelete, c.MaxPriority = q.c.Type, q.c.SingleActive, q.c.AutoDelete, q.c.MaxPriority
 	c.Durable, c.Exclusive = q.c.Durable, q.c.Exclusive
-	if c.Type == Quorum && c.Overflow == RejectPublishDLX || c.Type == Stream {
+	closed := streamsClose && c.MaxLength == 0 && c.Overflow == RejectPublish
+	if c.Type == Quorum && c.Overflow == RejectPublishDLX || c.Type == Stream && !closed {
 		c.Overflow = DropHead
 	}
 	if c.Type != Quorum || c.Overflow != RejectPublish || !c.DeadLetter {

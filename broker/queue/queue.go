@@ -4,6 +4,7 @@ import (
 	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue/runs"
+	"github.com/warrenmq/warren/store/format"
 )
 
 // queue is one queue's state. owner: Set
@@ -68,7 +69,8 @@ func (s *Set) configure(q *queue, config Config) {
 		config.Exclusive, config.SingleActive, config.MaxPriority = old.Exclusive, old.SingleActive, old.MaxPriority
 	}
 	config.AtLeastOnce = config.AtLeastOnce && config.DeadLetter && config.Type == Quorum && config.Overflow == RejectPublish
-	if config.Type == Quorum && config.Overflow == RejectPublishDLX || config.Type == Stream {
+	closed := config.MaxLength == 0 && config.Overflow == RejectPublish && s.format >= format.V3 // as while its deletion is in doubt
+	if config.Type == Quorum && config.Overflow == RejectPublishDLX || config.Type == Stream && !closed {
 		config.Overflow = DropHead
 	}
 	if s.shared == nil || *s.shared != config {

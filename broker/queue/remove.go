@@ -78,6 +78,7 @@ func (d *Delete) apply(s *Set) {
 	switch {
 	case q == nil:
 		s.discardParked(d.Queue)
+		d.report(s)
 		s.answer(d.Request, NoQueue, 0)
 	case d.IfEmpty && q.ready > 0:
 		s.answer(d.Request, NotEmpty, uint64(q.ready))
@@ -86,10 +87,15 @@ func (d *Delete) apply(s *Set) {
 	default:
 		ready := uint64(q.ready)
 		s.remove(q, Done)
-		if d.Request != 0 && s.Deleted != nil {
-			s.Deleted(d.Queue)
-		}
+		d.report(s)
 		s.answer(d.Request, Done, ready)
+	}
+}
+
+// report calls Set.Deleted for a client's request. Its node goes on to remove the metadata even if the queue was not here.
+func (d *Delete) report(s *Set) {
+	if d.Request != 0 && s.Deleted != nil {
+		s.Deleted(d.Queue)
 	}
 }
 

@@ -27,7 +27,7 @@ type Set struct {
 	// Died is called, while an entry is applied, for messages that die and for at-least-once letters that have arrived. It is not part of
 	// the state and must not touch it. Nil: they are not counted.
 	Died func(c *Config, reason Reason, count uint32, arrived bool)
-	// Deleted is called in the same way for a queue that a client deletes.
+	// Deleted is called in the same way for a queue that a client deletes, also if it is absent.
 	Deleted func(ID)
 
 	queues            map[ID]*queue
