@@ -290,9 +290,9 @@ func (b *Broker) startGroups() error {
 		delivered = sync.OnceFunc(c.Delivered)
 	}
 	b.connect(inboxes, first)
-	var caughtUp func(done func())
+	var caughtUp, fence func(done func())
 	if c.Cluster != nil {
-		caughtUp = c.Cluster.CaughtUp
+		caughtUp, fence = c.Cluster.CaughtUp, c.Cluster.Fence
 		env.Replies.Send, env.Replies.Ask = b.peers.Reply, b.waits
 		env.Replies.Old = env.Old
 		b.editor.Listen(env.DropOwnerless)
@@ -302,7 +302,7 @@ func (b *Broker) startGroups() error {
 		b.sessions.Go(b.exchangeShares)
 	}
 	return b.groups.begin(openParams{durable: durable, direct: direct, inboxes: inboxes, logger: c.area("queue"), hooks: group.Hooks{
-		Catalog: b.editor.Catalog, CaughtUp: caughtUp, Fatal: c.Fatal, QueueGone: b.queueGone, FirstSession: first,
+		Catalog: b.editor.Catalog, CaughtUp: caughtUp, Fence: fence, Fatal: c.Fatal, QueueGone: b.queueGone, FirstSession: first,
 		DeadLetters: b.groups.deadLetters, Work: b.groups.workers.Wake, Delivered: delivered, Upgrade: c.Upgrade, Metered: c.Usage.On,
 		Serving: func() bool { return b.started.Load() && !b.closing.Load() }, Deaths: &b.registry.Board.Flow.Deaths, TrueTime: b.trueTime,
 	}})

@@ -72,6 +72,8 @@ type Cluster struct {
 	Others topology.Others
 	// CaughtUp calls done once, as soon as this node has all metadata that existed at the time of the call. Nil: it always has.
 	CaughtUp func(done func())
+	// Fence is CaughtUp, after making sure that no metadata change which any node has sent so far can take effect later. Nil: none can.
+	Fence func(done func())
 	// Nodes describes the cluster to the HTTP API. The broker itself fills in how to query other nodes, and which nodes lead the groups.
 	Nodes cluster.Cluster
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // heldChanges keeps a node's changes of the metadata in flight until it is closed.
@@ -51,5 +54,29 @@ func TestAFormerLeaderRemovesNoQueueThatWasDeclaredAgain(t *testing.T) {
 		if said := ask(http.MethodGet, "queues/%2F/e/messages", "", http.StatusOK); !strings.Contains(said, `"confirmed"`) {
 			t.Error(said)
 		}
+	})
+}
+
+// TestAConsumerDoesNotStandInForTheFence: the removal of its queue is given up, but the store may still have an attempt.
+func TestAConsumerDoesNotStandInForTheFence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, ask := withHistory(t, func(span time.Duration) { time.Sleep(span) })
+		const expiring = `{"durable": true, "arguments": {"x-expires": 60000}}`
+		held := make(heldChanges)
+		s.brokers[0].editor.Others, s.brokers[1].editor.Others = held, held
+		s.fences.hold(true)
+		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusCreated)
+		time.Sleep(71 * time.Second)
+		q := s.brokers[2].editor.Catalog().VHost("/").Queue("e")
+		var b queue.Batch
+		b.Add(&queue.Declare{Queue: queue.ID(q.ID), VHost: q.VHost, Name: q.Name, Config: *q.Config})
+		b.Add(&queue.Attach{Queue: queue.ID(q.ID), Consumer: 1})
+		leader := s.logs[q.Group-1].leads()
+		if err := s.brokers[leader-1].groups.at(q.Group).Propose(oplog.Batch{From: oplog.Origin{Node: leader, Session: 1000, Seq: 1}, Data: b.Bytes()}); err != nil {
+			t.Fatal(err)
+		}
+		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusServiceUnavailable)
+		s.fences.hold(false)
+		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusNoContent)
 	})
 }

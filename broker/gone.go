@@ -33,7 +33,7 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 	}()
 }
 
-// removeTime bounds an attempt to delete such a queue. A new leader of its group waits one second longer before clients may declare it.
+// removeTime bounds an attempt to delete such a queue. A new leader of its group waits one second longer before it fences the store.
 const removeTime = 5 * time.Second
 
 // removeEnded makes one attempt. Its time counts from when this node decided on it as the leader.
@@ -48,7 +48,7 @@ const lateEvery = time.Second
 
 // removeLate deletes a queue that could not be deleted when it ended, as soon as the store accepts changes. Until then its name exists, and
 // a message for it recreates it, empty and with nothing to end it again. If it has a consumer again it stays, and ends with that consumer.
-// Once another node leads, the queue is left to that one, which lets clients declare it when an attempt in flight is over.
+// Once another node leads, the queue is left to that one, which lets clients declare it when an attempt in flight is fenced off.
 func (b *Broker) removeLate(q *topology.Queue) {
 	for next := time.Tick(lateEvery); b.await(next); {
 		counts, known := b.askQueue(b.running, q)

@@ -32,7 +32,7 @@ func (b *Broker) redeclare(ctx context.Context, q *topology.Queue) (ended bool, 
 			return b.editor.Catalog().QueueByID(q.ID) == nil, nil
 		}
 		if known {
-			consumed = c.Consumers > 0
+			consumed = c.Consumers > 0 && !c.Ended
 		}
 		select {
 		case <-next:

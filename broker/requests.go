@@ -87,7 +87,7 @@ func (g *groups) askCounts(id uint64, q queue.ID, done func(queue.Counts, bool))
 			return
 		}
 		le := binary.LittleEndian
-		done(queue.Counts{Ready: le.Uint64(said), Unacked: le.Uint64(said[8:]), Consumers: le.Uint32(said[16:]), Doomed: len(said) > 20}, true)
+		done(queue.Counts{Ready: le.Uint64(said), Unacked: le.Uint64(said[8:]), Consumers: le.Uint32(said[16:]), Doomed: len(said) > 20, Ended: len(said) > 21}, true)
 	})
 }
 
@@ -102,7 +102,7 @@ func (g *groups) inTouch(node uint64) bool {
 }
 
 // answerCounts answers askCounts: 8 bytes for ready messages, 8 for unacked, 4 for consumers, or nothing if there is no such queue. An
-// extra byte means that the queue is doomed, which the first release reads as no such queue.
+// extra byte means that the queue is doomed, which the first release reads as no such queue; a second, that it has ended.
 func (b *Broker) answerCounts(g *group.Group, asked []byte, done func([]byte, bool)) {
 	answerOfQueue(g, asked, done, func(s *queue.Set, id queue.ID) []byte {
 		c := b.groups.counts(g, s, id)
@@ -112,6 +112,9 @@ func (b *Broker) answerCounts(g *group.Group, asked []byte, done func([]byte, bo
 		le := binary.LittleEndian
 		said := le.AppendUint32(le.AppendUint64(le.AppendUint64(nil, c.Ready), c.Unacked), c.Consumers)
 		if c.Doomed {
+			said = append(said, 1)
+		}
+		if c.Ended {
 			said = append(said, 1)
 		}
 		return said

@@ -92,7 +92,8 @@ func (g *groups) has(q *topology.Queue) bool { return g.env.Catalog().QueueByID(
 // be declared and then vanish before it is bound.
 func (g *groups) counts(of *group.Group, s *queue.Set, id queue.ID) queue.Counts {
 	c := of.Counts(id)
-	c.Doomed = c.Doomed || s.EndsWith(id, g.seemsLost) || ownerOf(of.ID) != 0 && g.losesOwner(id)
+	c.Ended = c.Doomed
+	c.Doomed = c.Ended || s.EndsWith(id, g.seemsLost) || ownerOf(of.ID) != 0 && g.losesOwner(id)
 	return c
 }
 

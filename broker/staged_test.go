@@ -26,6 +26,7 @@ type stage struct {
 	logs    [2]stagedLog
 	lines   [3][3]lane // by sender and receiver
 	watches [3]lane    // changes of the metadata on their way to each broker
+	fences  lane       // writes of the fence; only a test that holds it lets it go
 }
 
 func newStage(t *testing.T, nodes int, advance func(time.Duration)) *stage {
@@ -183,6 +184,7 @@ func (n stagedNode) cluster() *Cluster {
 		},
 		CaughtUp: n.watches[n.id-1].push, Peers: n, Aside: n, FirstSession: 100, Groups: map[uint64]Placement{1: all, 2: all}, Size: func(int64) int { return 3 },
 		Leader: func(id uint64) uint64 { return n.logs[(id-1)%2].leads() },
+		Fence:  func(done func()) { n.fences.push(func() { n.watches[n.id-1].push(done) }) },
 		Left:   func(uint64) bool { return false }, Era: func(uint64) uint64 { return 0 }, Stuck: func() error { return nil },
 		Advance: func(uint64, uint64, bool, []uint64) (bool, error) { return false, nil }, Look: func() {}, Spare: func() {},
 	}

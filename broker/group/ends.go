@@ -30,8 +30,8 @@ func (g *Group) noteEnds() {
 }
 
 // completeEnds removes the metadata of queues that deleted themselves under earlier leaders, unless a message has revived them. Sessions
-// that repeat their request are answered once the removal is done. Revived or not, they are doomed for as long as an earlier leader's last
-// attempt may take.
+// that repeat their request are answered once the removal is done. Revived or not, they are doomed until an earlier leader's last
+// attempt is over and fenced off.
 func (g *Group) completeEnds() {
 	g.following.Lock()
 	for id := range g.ends {
@@ -50,69 +50,43 @@ func (g *Group) completeEnds() {
 	g.ended = false
 }
 
-// stage is the progress of removing the metadata of a queue that has left the machine.
-type stage uint8
-
-const (
-	removing stage = iota + 1 // the first attempt is in progress; during later ones a message revives the queue
-	deleting                  // a client has deleted the queue, and its node removes the metadata
-)
-
-// setEndStage records the stage of a queue while the Catalog has it, and reports whether it does. Each removal that begins dooms the queue
-// until one call of Stays.
-func (g *Group) setEndStage(id queue.ID, s stage) bool {
+// beginRemoval records the first attempt to remove the metadata of a queue that has ended; during later ones a message revives the queue.
+// Each removal dooms the queue until one call of Stays.
+func (g *Group) beginRemoval(id queue.ID) {
 	g.following.Lock()
 	defer g.following.Unlock()
 	if c := g.hooks.Catalog(); c != nil && g.own(c, id) != nil {
-		if g.ending[id] = s; s == removing {
-			g.dooms[id]++
-		}
-		return true
-	}
-	delete(g.ending, id)
-	return false
-}
-
-// deleteTime exceeds the time of one attempt to remove the metadata of a queue.
-const deleteTime = 6 * time.Second
-
-// deleted prevents the revival of a queue that a client has deleted, possibly with if-empty or if-unused: any message it accepted would be
-// lost with its metadata. In a cluster every member records this, since it may become leader before the client's node is done.
-func (g *Group) deleted(id queue.ID) {
-	if (g.leading || g.inboxes.gate != nil) && g.setEndStage(id, deleting) {
-		time.AfterFunc(deleteTime, func() { g.undelete(id) })
+		g.removing[id] = true
+		g.dooms[id]++
 	}
 }
 
-// undelete recreates a queue whose metadata were not removed, because the store accepted no writes or the client's node died.
-func (g *Group) undelete(id queue.ID) {
-	if !g.clearEndStage(id, deleting) {
-		return
-	}
-	_ = g.log.Do(func() { // a closed log has no queues
-		if g.leading {
-			g.unknown(id)
+// Stays notifies the group that one removal of a queue that ended has been abandoned. That counts once its attempts are fenced off.
+func (g *Group) Stays(id queue.ID) {
+	g.fenceIf(func() bool { return g.dooms[id] > 0 }, func() {
+		if g.dooms[id]--; g.dooms[id] == 0 {
+			delete(g.dooms, id)
 		}
 	})
 }
 
-// clearEndStage clears the stage of a queue if it is s, and reports whether it was.
-func (g *Group) clearEndStage(id queue.ID, s stage) bool {
+// fenceIf calls then once no removal that was sent to the store can still take effect unseen, if needed holds both now and by that time.
+// Both are called with Group.following held.
+func (g *Group) fenceIf(needed func() bool, then func()) {
 	g.following.Lock()
-	defer g.following.Unlock()
-	if g.ending[id] != s {
-		return false
+	wanted := needed()
+	g.following.Unlock()
+	fenced := func() {
+		g.following.Lock()
+		defer g.following.Unlock()
+		if needed() {
+			then()
+		}
 	}
-	delete(g.ending, id)
-	return true
-}
-
-// Stays notifies the group that one removal of a queue that ended has been abandoned.
-func (g *Group) Stays(id queue.ID) {
-	g.following.Lock()
-	defer g.following.Unlock()
-	if g.dooms[id]--; g.dooms[id] <= 0 {
-		delete(g.dooms, id)
+	if g.hooks.Fence == nil {
+		fenced()
+	} else if wanted {
+		g.hooks.Fence(fenced)
 	}
 }
 
@@ -121,7 +95,7 @@ func (g *Group) Counts(id queue.ID) queue.Counts {
 	c, there := g.set.Counts(id)
 	g.following.Lock()
 	defer g.following.Unlock()
-	c.Absent = !there || g.ending[id] == removing
+	c.Absent = !there || g.removing[id]
 	c.Doomed = g.dooms[id] > 0 // with consumers too: an attempt may be under way, until Stays
 	return c
 }

@@ -32,7 +32,8 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 	for _, c := range changes {
 		if c.Before != nil && (c.After == nil || c.After.ID != c.Before.ID) {
 			delete(g.ends, queue.ID(c.Before.ID))
-			delete(g.ending, queue.ID(c.Before.ID))
+			delete(g.removing, queue.ID(c.Before.ID))
+			delete(g.deletions, queue.ID(c.Before.ID))
 			delete(g.dooms, queue.ID(c.Before.ID))
 		}
 		switch {
@@ -49,6 +50,7 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 				b.Add(&queue.Delete{Queue: queue.ID(c.Before.ID)})
 			}
 			b.Add(declare(c.After))
+		case g.deletions[queue.ID(c.After.ID)] != nil: // undelete configures it
 		case *c.Before.Config != *c.After.Config && g.mayConfigure(catalog):
 			b.Add(&queue.Configure{Queue: queue.ID(c.After.ID), Config: *c.After.Config})
 			configures = true
@@ -127,8 +129,12 @@ func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
 		if q.Group != g.ID {
 			return true
 		}
+		if d := g.deletions[queue.ID(q.ID)]; d != nil && g.seemsDeleted(queue.ID(q.ID)) {
+			d.addRefusal(q, b)
+			return true
+		}
 		config, known := g.set.Config(queue.ID(q.ID))
-		if _, ended := g.ends[queue.ID(q.ID)]; !known && (ended || g.ending[queue.ID(q.ID)] == deleting) {
+		if _, ended := g.ends[queue.ID(q.ID)]; !known && ended {
 			return true
 		}
 		if !known {

@@ -31,6 +31,9 @@ type Hooks struct {
 	Catalog func() *topology.Catalog
 	// CaughtUp calls done, once and on any goroutine, as soon as the metadata have caught up with the store as of the call. Nil: they are always current.
 	CaughtUp func(done func())
+	// Fence is CaughtUp, after making sure that no change which any node has sent to the store so far can take effect later. It is called
+	// on any goroutine. Nil: a change that has failed has no effect.
+	Fence func(done func())
 	// QueueGone reports that a queue has deleted itself; done must be called when its metadata are gone too.
 	QueueGone func(id queue.ID, done func())
 	// DeadLetters reports that a queue has dead letters to forward.
@@ -88,10 +91,11 @@ type Group struct {
 	mayHaveParked       atomic.Bool                  // messages may be parked for queues that the metadata do not have
 	held                map[queue.SessionKey][]Event // such answers, and the events queued after them
 
-	ends   map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
-	enders map[queue.SessionKey]bool     // the sessions that caused those deletions under an earlier leader
-	ending map[queue.ID]stage            // queues whose metadata this member knows to be in removal; guarded by following
-	dooms  map[queue.ID]int              // how many removals may still hit a queue that has ended; guarded by following
+	ends      map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
+	enders    map[queue.SessionKey]bool     // the sessions that caused those deletions under an earlier leader
+	removing  map[queue.ID]bool             // queues that have ended, during the first attempt to remove their metadata; guarded by following
+	dooms     map[queue.ID]int              // how many removals may still hit a queue that has ended; guarded by following
+	deletions map[queue.ID]*deletion        // queues that clients have deleted and that are still in the Catalog; guarded by following
 
 	vhostless map[queue.ID]bool // queues of deleted vhosts, see letters.go
 	dropping  atomic.Bool       // a vhost has been deleted
@@ -116,7 +120,7 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	g.Flight.Resize(flightBytes)
 	g.held = map[queue.SessionKey][]Event{}
 	g.ends, g.enders = map[queue.ID]queue.SessionKey{}, map[queue.SessionKey]bool{}
-	g.ending, g.dooms = map[queue.ID]stage{}, map[queue.ID]int{}
+	g.removing, g.dooms, g.deletions = map[queue.ID]bool{}, map[queue.ID]int{}, map[queue.ID]*deletion{}
 	g.set = queue.NewSet(func(index uint64, bytes int64) { g.debts = append(g.debts, liveBytesDelta{index, bytes}) })
 	g.set.Deleted = g.deleted
 	if hooks.Deaths != nil {
@@ -156,7 +160,7 @@ func (m *machine) Snapshot(w io.Writer) error { return m.set.Snapshot(w) }
 // Restore implements oplog.Machine.
 func (m *machine) Restore(r io.Reader) error {
 	defer m.noteFormat()
-	return m.set.Restore(r)
+	return m.restore(r)
 }
 
 // Live implements oplog.Machine.

@@ -73,9 +73,11 @@ func cancelled(e *queue.Effect) queue.Effect {
 func (g *Group) gone(id queue.ID) {
 	g.leaving++
 	g.ended = true
-	g.setEndStage(id, removing)
+	g.beginRemoval(id)
 	g.hooks.QueueGone(id, func() {
-		g.clearEndStage(id, removing)
+		g.following.Lock()
+		delete(g.removing, id)
+		g.following.Unlock()
 		_ = g.log.Do(func() { // a closed log has no sessions to answer
 			if g.leaving--; g.leaving == 0 {
 				g.releaseHeld()

@@ -17,9 +17,10 @@ func (g *Group) resolveParked(id queue.ID, caughtUp bool) {
 	c := g.hooks.Catalog()
 	var b queue.Batch
 	switch q := g.own(c, id); {
-	case g.ending[id] == removing: // not revived: it would be removed along with the messages it accepted since
+	case g.removing[id]: // not revived: it would be removed along with the messages it accepted since
 		b.Add(&queue.Delete{Queue: id})
-	case g.ending[id] == deleting: // the messages wait for the outcome of the metadata removal
+	case q != nil && g.deletions[id] != nil: // the messages wait for its outcome until it is overdue
+		g.deletions[id].addRefusal(q, &b)
 	case q != nil:
 		b.Add(declare(q))
 	case !g.metadataCurrent.Load() || !caughtUp && uint64(c.Revision) < g.set.Revision():

@@ -19,6 +19,7 @@ type Counts struct {
 	// Set by callers that know about the metadata and other nodes.
 	Absent bool // the queue has been deleted, or has not been created yet
 	Doomed bool // about to be deleted: its metadata, though a message has revived it, or with consumers that seem lost, its node or its connection
+	Ended  bool // doomed for the first of these reasons: its consumers do not save it from a removal in flight
 }
 
 // Messages is the queue's total, as RabbitMQ counts it.

@@ -51,7 +51,7 @@ func (v *redeclaration) counted(n queue.Counts, ok bool) {
 		}
 	case !ok || !n.Absent && (!n.Doomed || v.method.Passive):
 		v.done(n, ok)
-	case waited > retryTimeout && n.Consumers > 0: // their node is unreachable, but not yet declared dead
+	case waited > retryTimeout && n.Consumers > 0 && !n.Ended: // their node is unreachable, but not yet declared dead
 		v.done(n, ok)
 	case waited > retryTimeout:
 		s.writer.box.order(func(w *writer) { w.refuseDeclare(v.channel, v.promised, v.queue.Name) })

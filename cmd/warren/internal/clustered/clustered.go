@@ -377,7 +377,8 @@ func (n *Node) Configure(c *broker.Config) {
 	n.arranged.set(v) // the broker opens these groups before it takes a message
 	c.Cluster = &broker.Cluster{
 		Peers: lane{n.network, transport.Calls}, Aside: lane{n.network, transport.Asks}, Nodes: n.clusterAPI(), Groups: layout(v), FirstSession: n.Self.Life,
-		Size: n.size, Want: n.want, Picture: n.current, Others: n.metadata, CaughtUp: n.current.caughtUp, Member: member{n.host, n}, Release: n.host.Release,
+		Size: n.size, Want: n.want, Picture: n.current, Others: n.metadata, CaughtUp: n.current.behind.add, Fence: n.current.unfenced.add,
+		Member: member{n.host, n}, Release: n.host.Release,
 		Leader: func(group uint64) uint64 { _, _, leader := n.host.Members(group); return leader }, Reachable: n.living.reachable,
 		Dismissed: n.current.stop,
 	}

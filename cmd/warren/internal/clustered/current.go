@@ -34,8 +34,8 @@ type current struct {
 	askers map[uint64]bool          // nodes that ask etcd for the right, in the last view
 	seen   map[uint64]time.Duration // when each node was last known to ask
 
-	behind  chan struct{} // capacity 1: waiting is not empty
-	waiting []func()      // callbacks of caughtUp; guarded by mu
+	behind   *waiters // for this node to have all current metadata
+	unfenced *waiters // for the fence to be raised, and then for the same
 }
 
 const (
@@ -54,10 +54,10 @@ const (
 )
 
 func newCurrent(n *Node) *current {
-	c := &current{node: n, allowed: answerTime, again: make(chan struct{}, 1), behind: make(chan struct{}, 1), seen: map[uint64]time.Duration{}}
+	c := &current{node: n, allowed: answerTime, again: make(chan struct{}, 1), behind: newWaiters(), unfenced: newWaiters(), seen: map[uint64]time.Duration{}}
 	c.rights = rights.New(rights.Env{
 		Node: n.Self.ID, Now: sinceBoot, Nodes: c.others, Voters: c.voters, Asks: c.asked, Look: c.look,
-		Revision: n.metadata.Revision, Changed: n.metadata.Changed, Reached: n.metadata.Reached, CaughtUp: c.caughtUp, Again: c.soon,
+		Revision: n.metadata.Revision, Changed: n.metadata.Changed, Reached: n.metadata.Reached, CaughtUp: c.behind.add, Again: c.soon,
 		LongPause: cmp.Or(n.Lease, etcdmeta.DefaultTTL) / 2, Rejoin: c.rejoin,
 		Send: func(node uint64, data []byte) { _ = n.network.Send(node, transport.Notes, data) }, // a lost request is repeated
 	})
@@ -139,7 +139,8 @@ func (c *current) run(ctx context.Context) {
 	every := time.NewTicker(askEvery)
 	defer every.Stop()
 	probed, unsure := sinceBoot(), sinceBoot()
-	c.runs.Go(func() { c.catchUp(ctx) })
+	c.runs.Go(func() { c.behind.serve(ctx, c.catchUp) })
+	c.runs.Go(func() { c.unfenced.serve(ctx, c.fence) })
 	for {
 		c.rights.Ask()
 		select {
@@ -198,36 +199,18 @@ func (c *current) stopAsking(ctx context.Context) {
 	_ = c.node.registry.SetAsking(ctx, c.node.Self.ID, false) // it is tried again
 }
 
-// caughtUp calls done as soon as this node has all current metadata.
-func (c *current) caughtUp(done func()) {
-	c.mu.Lock()
-	c.waiting = append(c.waiting, done)
-	c.mu.Unlock()
-	select {
-	case c.behind <- struct{}{}:
-	default: // already signalled
-	}
-}
+func (c *current) catchUp(ctx context.Context) bool { return catchUpWith(ctx, c.node.metadata.Store) }
 
-// catchUp catches up with etcd once for all waiting callbacks, and retries until etcd answers.
-func (c *current) catchUp(ctx context.Context) {
-	for {
+// fence raises the fence as soon as etcd takes changes, and catches up with it. It returns false if ctx ends first.
+func (c *current) fence(ctx context.Context) bool {
+	for c.node.metadata.Fence(ctx) != nil {
 		select {
-		case <-c.behind:
+		case <-time.After(waitPause):
 		case <-ctx.Done():
-			return
-		}
-		c.mu.Lock()
-		waiting := c.waiting
-		c.waiting = nil
-		c.mu.Unlock()
-		if !catchUpWith(ctx, c.node.metadata.Store) {
-			return
-		}
-		for _, done := range waiting {
-			done()
+			return false
 		}
 	}
+	return c.catchUp(ctx)
 }
 
 // catchUpWith waits until a part of the metadata has all that etcd has at present. It returns false if ctx ends first.
