@@ -180,7 +180,7 @@ func (a *applier) apply(committed []*raftpb.Entry) (bytes int64) {
 		parsed.Batches = parsed.Batches[before:]
 		a.time = parsed.Time
 		a.list = append(a.list, parsed)
-		a.cache.add(cacheKey{index: a.index}, oplog.Whole(data))
+		a.cache.add(a.index, oplog.Whole(data))
 		bytes += int64(len(data))
 	}
 	if len(a.list) > 0 {

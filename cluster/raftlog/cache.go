@@ -10,99 +10,93 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// cache holds the most recently applied or read entries of a group. An entry that is too large to stay would be read again for every few
-// messages, so the cache keeps excerpts of it: the requested span and what follows. owner: applier
+// cache holds the most recently applied or read entries of a group. An entry that does not stay would be read again for every few
+// messages, so the cache also keeps excerpts: the requested span and what follows. owner: applier
 type cache struct {
-	held  *lru.LRU[cacheKey, oplog.Bytes]
-	bytes int
-	share func() int64 // how many bytes it may hold
-}
+	share   func() int64 // how many bytes it may hold
+	entries *tier        // whole entries, and long excerpts of those that are too large to stay
+	short   *tier        // short excerpts, for when there is no room for the entries of all consumers
 
-// cacheKey names an entry, or an excerpt of it.
-type cacheKey struct {
-	index   uint64
-	excerpt uint32 // 0: the whole entry; otherwise its start, in units of cache.ahead, from 1
+	misses *lru.LRU[cacheKey, oplog.Span] // what the short excerpts of recent reads cover, or would have covered
 }
 
 const (
-	// cacheEntries bounds the number of entries that a group keeps in memory.
-	cacheEntries = 1 << 13
-	// aheadLeast is the minimum read-ahead of an excerpt.
+	// aheadLeast is the minimum read-ahead of a long excerpt.
 	aheadLeast = 64 << 10
+	// A short excerpt reads ahead for shortReads more requests of the same length, within these bounds.
+	shortReads = 16
+	shortLeast = 4 << 10
+	shortMost  = 32 << 10
 )
 
+// newCache returns a cache of which short excerpts may take half.
 func newCache(share func() int64) *cache {
-	c := &cache{share: share}
-	held, err := lru.NewLRU(cacheEntries, func(_ cacheKey, b oplog.Bytes) { c.bytes -= b.Size() })
-	if err != nil {
-		bug("%v", err)
-	}
-	c.held = held
-	return c
+	short := newTier(func() int64 { return share() / 2 })
+	entries := newTier(func() int64 { return share() - int64(short.bytes) })
+	return &cache{share: share, entries: entries, short: short, misses: newLRU[oplog.Span](nil)}
 }
 
-// ahead returns the read-ahead: how many bytes an excerpt holds after the requested span.
+// ahead returns the read-ahead: how many bytes a long excerpt holds after the requested span.
 func (c *cache) ahead() uint32 { return uint32(min(max(c.share()/4, aheadLeast), 1<<30)) }
 
-func (c *cache) add(key cacheKey, b oplog.Bytes) {
-	c.held.Remove(key)
-	c.bytes += b.Size()
-	c.held.Add(key, b)
-	c.trim(1)
-}
+// add caches a whole entry.
+func (c *cache) add(index uint64, b oplog.Bytes) { c.entries.add(cacheKey{index: index}, b) }
 
-// trim evicts the oldest entries while the cache exceeds its share, but keeps at least this many.
-func (c *cache) trim(least int) {
-	for most := c.share(); int64(c.bytes) > most && c.held.Len() > least; {
-		c.held.RemoveOldest()
-	}
-}
-
-// addRead caches an entry that was read from the disk for the span s, or an excerpt of it.
+// addRead caches an entry that was read from the disk for the span s, or excerpts of it.
 func (c *cache) addRead(s oplog.Span, b oplog.Bytes) {
-	ahead := c.ahead()
-	if length := int64(s.Length) + int64(ahead); int64(b.Size()) > 2*length {
-		c.add(cacheKey{s.Index, s.Offset/ahead + 1}, b.Excerpt(s.Offset, uint32(length)))
-		return
+	if s.Length <= shortMost/2 {
+		c.addShort(s, b)
 	}
-	c.add(cacheKey{index: s.Index}, b)
+	if ahead := c.ahead(); !c.entries.addExcerpt(s, b, ahead, ahead) {
+		c.add(s.Index, b)
+	}
+}
+
+// addShort keeps a short excerpt if the read continues a recent one, which shows that the entry did not stay. It replaces that one's.
+func (c *cache) addShort(s oplog.Span, b oplog.Bytes) {
+	ahead, here := min(max(shortReads*s.Length, shortLeast), shortMost), excerptKey(s, shortMost)
+	for _, key := range []cacheKey{here, here.previous()} {
+		if last, ok := c.misses.Peek(key); ok && last.Offset < s.Offset && s.Offset-last.Offset <= last.Length+s.Length {
+			c.misses.Remove(key)
+			c.short.held.Remove(key)
+			c.short.addExcerpt(s, b, ahead, shortMost)
+			break
+		}
+	}
+	s.Length += ahead
+	c.misses.Add(here, s)
+	for most := c.short.share() / shortLeast; int64(c.misses.Len()) > most; { // no more excerpts would fit
+		c.misses.RemoveOldest()
+	}
 }
 
 // read returns a span if it is cached.
 func (c *cache) read(s oplog.Span) ([]byte, bool) {
-	if data, ok := c.readIn(0, s); ok {
+	if data, ok := c.entries.readIn(cacheKey{index: s.Index}, s); ok {
 		return data, true
 	}
-	excerpt := s.Offset/c.ahead() + 1
-	if data, ok := c.readIn(excerpt, s); ok {
+	if data, ok := c.entries.readExcerpt(s, c.ahead()); ok {
 		return data, true
 	}
-	return c.readIn(excerpt-1, s)
+	return c.short.readExcerpt(s, shortMost)
 }
 
-func (c *cache) readIn(excerpt uint32, s oplog.Span) ([]byte, bool) {
-	b, ok := c.held.Get(cacheKey{s.Index, excerpt})
-	if !ok {
-		return nil, false
-	}
-	data, err := b.Read(s.Offset, s.Length)
-	return data, err == nil
+// trim evicts what exceeds the share, even the newest entry.
+func (c *cache) trim() {
+	c.short.trim(0)
+	c.entries.trim(0)
 }
 
 // forget evicts the entries from..to.
 func (c *cache) forget(from, to uint64) {
-	for _, key := range c.held.Keys() {
-		if from <= key.index && key.index <= to {
-			c.held.Remove(key)
-		}
-	}
+	c.entries.forget(from, to)
+	c.short.forget(from, to)
 }
 
 // forgetDead evicts the oldest entries for as long as they have no live bytes. If consumers keep up, little stays cached.
 func (c *cache) forgetDead(needs func(index uint64) bool) {
-	for key, _, any := c.held.GetOldest(); any && !needs(key.index); key, _, any = c.held.GetOldest() {
-		c.held.RemoveOldest()
-	}
+	c.entries.forgetDead(needs)
+	c.short.forgetDead(needs)
 }
 
 // errLeftOut is returned, wrapped, for live bytes that an intact store does not have. The group stems from one copy that lacked them: a

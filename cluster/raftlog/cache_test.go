@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -57,8 +58,8 @@ func TestALargeEntryIsNotReadForEachMessage(t *testing.T) {
 	}
 	on(t, m.log, func() {
 		a := m.log.(*member).applier
-		if reads := a.progress.coldReads.Load(); reads > 20 || a.cache.bytes > largeEntry/4 {
-			t.Errorf("it was read %d times for %d messages, and %d bytes are in memory", reads, 2*turns, a.cache.bytes)
+		if reads := a.progress.coldReads.Load(); reads > 20 || a.cache.size() > largeEntry/4 {
+			t.Errorf("it was read %d times for %d messages, and %d bytes are in memory", reads, 2*turns, a.cache.size())
 		}
 	})
 }
@@ -87,7 +88,7 @@ func TestAnIdleGroupReleasesItsLargeEntry(t *testing.T) {
 	m.wait(1)
 	n.host.FreeMemory()
 	of, held := m.log.(*member), make(chan int, 2)
-	on(t, m.log, func() { held <- of.applier.cache.bytes })
+	on(t, m.log, func() { held <- of.applier.cache.size() })
 	of.worker.call(func() { held <- of.log.bytes })
 	if cached, recent := <-held, <-held; cached+recent > 0 {
 		t.Errorf("%d bytes are cached, and %d kept for raft", cached, recent)
@@ -97,4 +98,38 @@ func TestAnIdleGroupReleasesItsLargeEntry(t *testing.T) {
 	if letter := m.letterAt(t, 7); letter != 'a' {
 		t.Errorf("the entry has %q", letter)
 	}
+}
+
+func (c *cache) size() int { return c.entries.bytes + c.short.bytes }
+
+// TestManyBacklogsAreNotReadForEachMessage: consumers take turns, each in an entry of its own, and the cache holds a quarter of these.
+func TestManyBacklogsAreNotReadForEachMessage(t *testing.T) {
+	const consumers, messages, size, room = 32, 512, 256, 1 << 20
+	body := func(consumer, message int) string { return fmt.Sprintf("%*d", size, consumer*messages+message) }
+	n := start(t, vfs.NewMem(), Options{CacheBytes: room})
+	t.Cleanup(n.stop)
+	m := n.notes(1)
+	for c := range consumers {
+		var data strings.Builder
+		for i := range messages {
+			data.WriteString(body(c, i))
+		}
+		propose(t, m.log, 1, uint64(c+1), data.String())
+		m.wait(c + 1)
+	}
+	on(t, m.log, func() {
+		a := m.log.(*member).applier
+		for i := range messages {
+			for c, s := range m.spans {
+				data, err := m.log.Read(oplog.Span{Index: s.Index, Offset: s.Offset + uint32(i*size), Length: size})
+				if string(data) != body(c, i) || a.cache.size() > room {
+					t.Errorf("message %d of consumer %d is %q, %v; %d bytes are in memory", i, c, data, err, a.cache.size())
+					return
+				}
+			}
+		}
+		if reads := a.progress.coldReads.Load(); reads > consumers*messages/16 {
+			t.Errorf("%d reads for %d messages", reads, consumers*messages)
+		}
+	})
 }

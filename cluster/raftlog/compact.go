@@ -112,7 +112,7 @@ func (h *Host) FreeMemory() {
 	h.mu.Unlock()
 	for _, m := range members {
 		_ = m.Do(func() { // fails only if it is being closed
-			m.applier.cache.trim(0)
+			m.applier.cache.trim()
 			m.worker.call(func() { m.log.trim(0) })
 		})
 	}

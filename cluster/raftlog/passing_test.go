@@ -61,8 +61,8 @@ func TestWhatPassesThroughLeavesLittleBehind(t *testing.T) {
 	}
 	on(t, p.log, func() {
 		a := p.log.(*member).applier
-		if a.cache.bytes > 1<<20 || a.segments.Bytes > 3*cheapBytes {
-			t.Errorf("of %d bytes, %d are in memory and %d in the log", size*count, a.cache.bytes, a.segments.Bytes)
+		if a.cache.size() > 1<<20 || a.segments.Bytes > 3*cheapBytes {
+			t.Errorf("of %d bytes, %d are in memory and %d in the log", size*count, a.cache.size(), a.segments.Bytes)
 		}
 		if _, near := p.log.Near(p.live); !near {
 			t.Error("what lives is not in memory")
