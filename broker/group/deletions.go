@@ -2,6 +2,7 @@ package group
 
 import (
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -87,10 +88,15 @@ func (d *deletion) addRefusal(q *topology.Queue, b *queue.Batch) {
 func (g *Group) undelete(id queue.ID) {
 	c := g.hooks.Catalog()
 	q := g.own(c, id)
-	if q == nil || !g.reconciled || g.removing[id] {
+	if q == nil || !g.reconciled {
 		return
 	}
 	var b queue.Batch
+	if g.removing[id] { // it has also ended, and must not stay without room if that removal fails
+		b.Add(&queue.Delete{Queue: id})
+		g.proposeOwn(&b)
+		return
+	}
 	b.Add(declare(q))
 	if g.mayConfigure(c) { // otherwise markMetadataCurrent does
 		b.Add(&queue.Configure{Queue: id, Config: *q.Config})
@@ -98,10 +104,16 @@ func (g *Group) undelete(id queue.ID) {
 	g.proposeOwn(&b)
 }
 
-// seemsDeleted reports whether the machine lacks a queue, or has it without room.
+// seemsDeleted reports whether the machine lacks a queue, or has it refuse everything.
 func (g *Group) seemsDeleted(id queue.ID) bool {
 	config, known := g.set.Config(id)
-	return !known || config.MaxLength == 0
+	return !known || config.MaxLength == 0 && config.Overflow == queue.RejectPublish
+}
+
+// forgetUndeleted drops the deletions of queues that an earlier leader has begun anew, such as those in a replayed log. They would hold
+// back policies. The caller holds Group.following.
+func (g *Group) forgetUndeleted() {
+	maps.DeleteFunc(g.deletions, func(id queue.ID, _ *deletion) bool { return !g.seemsDeleted(id) })
 }
 
 // restore replaces the machine's state by a snapshot, and records the deletions that this member has skipped with it.

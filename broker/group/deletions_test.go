@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -154,4 +155,68 @@ func TestARevivedQueueIsDoomedUntilTheFence(t *testing.T) {
 			}
 		})
 	}
+}
+
+// limit gives the queue a policy that drops messages beyond a length.
+func (u *unfenced) limit(length int) {
+	u.t.Helper()
+	wish := topology.PolicyWish{Pattern: "q", Definition: map[string]any{"max-length": json.Number(fmt.Sprint(length))}}
+	_, err := u.editor.PutPolicy(u.t.Context(), "/", "p", false, wish)
+	u.must(err)
+	synctest.Wait()
+}
+
+// TestARaisedLimitHoldsAtOnce on a new leader that has only seen something like an open deletion.
+func TestARaisedLimitHoldsAtOnce(t *testing.T) {
+	for name, happen := range map[string]func(*unfenced){
+		"a snapshot brings a limit of 0": func(u *unfenced) {
+			var without, with bytes.Buffer
+			u.onMachine(func(s *queue.Set) { u.must(s.Snapshot(&without)) })
+			u.limit(0)
+			u.lead(false)
+			u.onMachine(func(s *queue.Set) {
+				u.must(s.Snapshot(&with))
+				u.must(s.Restore(&without))
+				u.must(u.host.machine.Restore(&with))
+			})
+		},
+		"a failed deletion is replayed": func(u *unfenced) {
+			u.limit(1)
+			u.lead(false)
+			u.deleteAndWait(0)
+			u.propose(declare(u.editor.Catalog().QueueByID(u.q.ID)))
+			synctest.Wait()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				u := newUnfenced(t, func(span time.Duration) { time.Sleep(span) }, topology.QueueDeclaration{})
+				happen(u)
+				u.lead(true)
+				u.limit(10)
+				u.answers(queue.Confirm)
+				u.answers(queue.Confirm)
+				if c := u.counts(u.q); c.Ready != 2 {
+					t.Errorf("%d of 2 confirmed messages", c.Ready)
+				}
+			})
+		})
+	}
+}
+
+// TestAFenceDuringARemovalLeavesNoQueueFull: the queue has both ended and been deleted, and its removal fails.
+func TestAFenceDuringARemovalLeavesNoQueueFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := newUnfenced(t, func(span time.Duration) { time.Sleep(span) }, topology.QueueDeclaration{AutoDelete: true})
+		u.lead(false)
+		u.propose(&queue.Attach{Queue: queue.ID(u.q.ID), Consumer: 1})
+		u.propose(&queue.Detach{Consumer: 1})
+		u.deleteAndWait(deleteTime + fenceTime)
+		u.lead(true)
+		u.fence()
+		(<-u.gone)()
+		time.Sleep(time.Hour)
+		u.fence()
+		u.answers(queue.Confirm)
+	})
 }

@@ -97,6 +97,7 @@ func (g *Group) reconcile() {
 	g.following.Lock()
 	defer g.following.Unlock()
 	g.reconciled = true
+	g.forgetUndeleted()
 	c := g.hooks.Catalog()
 	if c == nil {
 		return
