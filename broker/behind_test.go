@@ -19,11 +19,15 @@ import (
 // aheadNodes are nodes whose changes this one sees only when it catches up.
 type aheadNodes struct {
 	missed func() error
+	quick  bool // otherwise catching up takes a second, for which a login does not wait
 	seen   atomic.Bool
 }
 
 // Newest implements topology.Others.
-func (o *aheadNodes) Newest(context.Context) error {
+func (o *aheadNodes) Newest(ctx context.Context) error {
+	if end, bounded := ctx.Deadline(); bounded && !o.quick && time.Until(end) < time.Second {
+		return context.DeadlineExceeded
+	}
 	if o.seen.Swap(true) {
 		return nil
 	}
@@ -97,12 +101,13 @@ func TestTheAPIOfANodeThatIsBehindFindsWhatItIsToRemove(t *testing.T) {
 func TestANodeThatIsBehindChecksTheNewestPassword(t *testing.T) {
 	b := start(t)
 	changeTo := func(password string) {
-		b.Editor().Others = &aheadNodes{missed: func() error {
+		b.Editor().Others = &aheadNodes{quick: true, missed: func() error {
 			return b.Editor().ChangeUser(t.Context(), "guest", func(r *topology.UserRecord) (err error) {
 				r.PasswordHash, err = auth.Hash(r.Algorithm, password)
 				return err
 			})
 		}}
+		b.Registry().Volume() // new sessions take the same lock, which orders this write before their reads
 	}
 	changeTo("second")
 	if status, _ := ask(t, b, "GET", "/whoami", ""); status != http.StatusUnauthorized {
