@@ -38,7 +38,7 @@ func (o *aheadNodes) Newest(ctx context.Context) error {
 func (*aheadNodes) Spread(context.Context, int64, bool) error { return nil }
 
 func startWithAPI(t *testing.T) *payer {
-	return &payer{t: t, Broker: start(t, func(c *broker.Config) { c.Management = []listen.Spec{{Address: "127.0.0.1:0"}} })}
+	return &payer{t: t, Broker: start(t, withoutKeys, func(c *broker.Config) { c.Management = []listen.Spec{{Address: "127.0.0.1:0"}} })}
 }
 
 // TestTheAPIOfANodeThatIsBehindTakesNoQueueForNew: it would not keep it from expiring.
@@ -99,7 +99,7 @@ func TestTheAPIOfANodeThatIsBehindFindsWhatItIsToRemove(t *testing.T) {
 
 // TestANodeThatIsBehindChecksTheNewestPassword, over AMQP and HTTP.
 func TestANodeThatIsBehindChecksTheNewestPassword(t *testing.T) {
-	b := start(t)
+	b := start(t, withoutKeys)
 	changeTo := func(password string) {
 		b.Editor().Others = &aheadNodes{quick: true, missed: func() error {
 			return b.Editor().ChangeUser(t.Context(), "guest", func(r *topology.UserRecord) (err error) {

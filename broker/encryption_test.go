@@ -37,6 +37,9 @@ func encrypted(c *broker.Config) {
 
 var allEncrypted = os.Getenv("WARREN_TEST_ENCRYPTED") == "1"
 
+// withoutKeys is for tests whose fakes look into stored bodies, or replace a part of the Editor that the rewrapping of keys uses meanwhile.
+func withoutKeys(c *broker.Config) { c.Encryption = broker.Encryption{} }
+
 // TestAnEncryptedVHost gives its clients what they have published, also what has died, and is encrypted for as long as it is there.
 func TestAnEncryptedVHost(t *testing.T) {
 	b := start(t, encrypted)

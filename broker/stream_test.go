@@ -112,7 +112,7 @@ func (l damagedDiskLog) Read(s oplog.Span) ([]byte, error) {
 // TestAPacedReaderGetsAllBeforeADamagedMessage and nothing after it: the operator goes on from the offset in the log.
 func TestAPacedReaderGetsAllBeforeADamagedMessage(t *testing.T) {
 	disk := damagedDisk{&oplog.DirectHost{Clock: func() int64 { return 1_800_000_000_000 }}}
-	b := start(t, func(c *broker.Config) { c.Log, c.Logger = disk, new(zerolog.Nop()) })
+	b := start(t, withoutKeys, func(c *broker.Config) { c.Log, c.Logger = disk, new(zerolog.Nop()) })
 	wish := topology.PolicyWish{Pattern: "^s$", Definition: map[string]any{"max-deliver-rate": json.Number("1000")}}
 	must[bool](t)(b.Editor().PutPolicy(t.Context(), "/", "p", false, wish))
 	c := streaming(t, b)
