@@ -20,12 +20,13 @@ import (
 //     limit, since deliveries would then come from further back. The next Tick does both.
 //  4. When such a consumer is lost in a crash, the next EarlyMax messages of its queue are marked redelivered.
 //
-// A session that polls a queue with basic.get follows the same steps with Get.Early.
+// A session that polls a queue with basic.get follows the same steps with Get.Early. A reader of a stream needs neither limit nor flags:
+// its acks remove nothing, and it ends with the crash.
 
 // EarlyMax is how many messages a consumer may settle ahead of the disk, or a session get from one queue. It is part of the format.
 const EarlyMax = 256
 
-// SettleEarly is a Settle that may be applied before it is on the disk. It is for classic queues. From format.V3 on.
+// SettleEarly is a Settle that may be applied before it is on the disk. It is for classic queues and streams. From format.V3 on.
 type SettleEarly Settle
 
 func (a *SettleEarly) apply(s *Set) {

@@ -142,7 +142,7 @@ func (w *writer) acknowledged(b *dispatch.Backend, s *settling) {
 	allowed := dispatch.Lenience{Deferrable: c.mayDefer(n)}
 	switch {
 	case c.waited >= earlyFrom:
-		if c.ahead += n; c.ahead <= queue.EarlyMax && w.telling == nil {
+		if c.ahead += n; (c.ahead <= queue.EarlyMax || c.queueType == stats.Stream) && w.telling == nil {
 			allowed.Early = true
 		} else {
 			c.ahead = 0

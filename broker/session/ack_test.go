@@ -69,6 +69,7 @@ func TestWhoseAcknowledgementsGoAheadOfTheDisk(t *testing.T) {
 		most    int // in a row
 	}{
 		"a classic queue":    {"classic", func(*Env) {}, queue.EarlyMax},
+		"a stream":           {"stream", func(*Env) {}, messages - earlyFrom},
 		"a quorum queue":     {"quorum", func(*Env) {}, 0},
 		"a cluster":          {"classic", func(e *Env) { e.Replicated = true }, 0},
 		"an upgrade pending": {"classic", func(e *Env) { e.Old = func() bool { return true } }, 0},

@@ -104,7 +104,7 @@ func prefetch(own, all uint16) uint32 { return uint32(cmp.Or(min(own, all), own,
 func (w *writer) newConsumer(o *writerChannel, q *topology.Queue) *consumer {
 	c := &consumer{id: w.number(), onChannel: o, queue: q.ID, queueType: stats.QueueTypeOf(q.Type), name: q.Name, group: q.Group, letters: q.Config.DeadLetter}
 	c.keyed = q.Config.Dedup
-	c.mayGoAhead = c.queueType == stats.Classic && q.Lasting() && w.env.appliesEarly()
+	c.mayGoAhead = c.queueType != stats.Quorum && q.Lasting() && w.env.appliesEarly()
 	w.consumers[c.id] = c
 	if w.byType == nil {
 		w.byType = &[stats.QueueTypes]stats.Counts{}
