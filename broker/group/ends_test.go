@@ -100,7 +100,7 @@ func TestAQueueWhoseDeletionIsLeftHalfDoneServesAgain(t *testing.T) {
 type openGate struct{ Gate }
 
 // Pass implements Gate.
-func (openGate) Pass(_ queue.SessionKey, events []Event) []Event { return events }
+func (openGate) Pass(parcels []Parcel) []Parcel { return parcels }
 
 // Leads implements Gate.
 func (openGate) Leads(*Group, bool) {}

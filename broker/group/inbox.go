@@ -15,6 +15,12 @@ type Event struct {
 	Data  []byte
 }
 
+// Parcel is the events of one round for a session. There is at least one.
+type Parcel struct {
+	To     queue.SessionKey
+	Events []Event
+}
+
 // Inbox receives the events of a session. Its methods never block.
 type Inbox interface {
 	// Post takes events; the slice is borrowed.
@@ -109,13 +115,13 @@ func (x *Inboxes) RemoveFor(key queue.SessionKey, inbox Inbox) {
 	}
 }
 
-// post passes a group's events through the gate, if any, to a session.
-func (x *Inboxes) post(to queue.SessionKey, events []Event) {
-	if x.gate != nil {
-		events = x.gate.Pass(to, events)
+// post passes a group's parcels through the gate, if any, to their sessions.
+func (x *Inboxes) post(parcels []Parcel) {
+	if x.gate != nil && len(parcels) > 0 {
+		parcels = x.gate.Pass(parcels)
 	}
-	if len(events) > 0 {
-		x.Post(to, events)
+	for _, p := range parcels {
+		x.Post(p.To, p.Events)
 	}
 }
 

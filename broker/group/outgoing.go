@@ -7,7 +7,8 @@ type outgoing struct {
 	list   []*parcel
 	byTo   map[queue.SessionKey]*parcel
 	last   *parcel
-	remote int // bytes for sessions of other nodes
+	sorted []Parcel // memory for send
+	remote int      // bytes for sessions of other nodes
 }
 
 // remoteMost is how many bytes go to other nodes in one round. Whether their connections have capacity is known only between rounds.
@@ -63,21 +64,22 @@ func (o *outgoing) parcel(to queue.SessionKey) *parcel {
 
 // send posts every parcel. Deliveries go first: as in RabbitMQ, a client that consumes its own message has it by the time it is confirmed.
 func (o *outgoing) send(x *Inboxes) {
-	for _, p := range o.list {
-		if !p.mixed && len(p.events) > 0 {
-			x.post(p.to, p.events)
+	o.sorted = o.sorted[:0]
+	for _, mixed := range [...]bool{false, true} {
+		for _, p := range o.list {
+			if p.mixed == mixed && len(p.events) > 0 {
+				o.sorted = append(o.sorted, Parcel{p.to, p.events})
+			}
 		}
 	}
+	x.post(o.sorted)
 	for _, p := range o.list {
-		if p.mixed {
-			x.post(p.to, p.events)
-		}
 		clear(p.events)
 		delete(o.byTo, p.to)
 	}
 	o.last, o.remote = nil, 0
 	if len(o.list) > parcelsKept {
-		o.list = nil
+		o.list, o.sorted = nil, nil
 		return
 	}
 	o.list = o.list[:0]

@@ -9,8 +9,8 @@ import (
 
 // Gate sits between groups and sessions in a cluster. Its methods are called on the groups' goroutines, and never block.
 type Gate interface {
-	// Pass takes one group's events for a session, and returns those that the caller is to post; it may modify the slice.
-	Pass(to queue.SessionKey, events []Event) []Event
+	// Pass takes the parcels of one round of a group, at least one, and returns those that the caller is to post; it may modify the slices.
+	Pass(parcels []Parcel) []Parcel
 	// Room reports whether a session of another node has capacity for a group's deliveries; elsewhere is false for sessions of this node.
 	// If it has none, w is notified once it has.
 	Room(group uint64, to queue.SessionKey, w Waker) (room, elsewhere bool)

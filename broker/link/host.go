@@ -10,14 +10,15 @@ import (
 // its events to them, after the reply that attached their node.
 type host struct {
 	driver
-	links    *Links
-	group    uint64
-	server   *attach.Server
-	outflows map[uint64]*outflow // by node
+	links     *Links
+	group     uint64
+	server    *attach.Server
+	outflows  map[uint64]*outflow // by node
+	unbundled map[uint64]bool     // whether a node has last asked to attach without taking bundles
 }
 
 func newHost(l *Links, id uint64) *host {
-	h := &host{links: l, group: id, server: attach.NewServer(l.Node), outflows: map[uint64]*outflow{}}
+	h := &host{links: l, group: id, server: attach.NewServer(l.Node), outflows: map[uint64]*outflow{}, unbundled: map[uint64]bool{}}
 	h.init(h.server, h.carry)
 	return h
 }
@@ -45,25 +46,54 @@ func (h *host) nodeOf(key queue.SessionKey) (node uint64, elsewhere bool) {
 	return h.server.NodeOf(key)
 }
 
-// pass sends events to a session if it is on another node, and reports whether it is.
-func (h *host) pass(to queue.SessionKey, events []group.Event) bool {
-	node, elsewhere := h.nodeOf(to)
-	if !elsewhere {
-		return false
+// pass sends the parcels for sessions of other nodes, and returns the rest in the same memory.
+func (h *host) pass(parcels []group.Parcel) (here []group.Parcel) {
+	here = parcels[:0]
+	open := map[uint64]bundle{} // by node
+	for _, p := range parcels {
+		if node, elsewhere := h.nodeOf(p.To); elsewhere {
+			b := open[node]
+			h.add(node, &b, p)
+			open[node] = b
+		} else {
+			here = append(here, p)
+		}
 	}
-	replaceOutcome(events, queue.Unavailable, unreadable)
-	bytes := bytesOf(events)
+	for node, b := range open {
+		h.flush(node, &b)
+	}
+	return here
+}
+
+// add puts a parcel into the open bundle of a node, if the node is attached.
+func (h *host) add(node uint64, b *bundle, p group.Parcel) {
+	if !b.takes(p) {
+		h.flush(node, b) // first: a failure ends the attachment, so that nothing follows the gap
+	}
 	h.mu.Lock()
-	epoch, attached := h.server.Send(node, to, bytes)
+	epoch, attached := h.server.Send(node, p.To, bytesOf(p.Events))
+	shares := !h.unbundled[node]
 	h.mu.Unlock()
-	switch {
-	case !attached:
-	case h.links.trySend(h.group, node, eventParts(h.group, epoch, to, events)...):
-		h.countSent(node, bytes)
-	default:
-		h.step(func(s *attach.Server) { s.Unsent(node, epoch) })
+	if !attached {
+		return
 	}
-	return true
+	if epoch != b.epoch { // the node would drop what is of another epoch
+		*b = bundle{group: h.group, epoch: epoch, shares: shares}
+	}
+	replaceOutcome(p.Events, queue.Unavailable, unreadable)
+	b.add(p)
+}
+
+// flush sends a bundle, and empties it.
+func (h *host) flush(node uint64, b *bundle) {
+	switch {
+	case b.parts == nil:
+	case h.links.trySend(h.group, node, b.parts...):
+		h.countSent(node, b.bytes)
+	default:
+		h.step(func(s *attach.Server) { s.Unsent(node, b.epoch) })
+	}
+	*b = bundle{}
 }
 
 func bytesOf(events []group.Event) (n int) {
@@ -89,7 +119,12 @@ func (h *host) asked(from uint64, m *attachMessage) {
 		h.links.trySend(h.group, from, appendRefused(nil, h.group, m.epoch, 0))
 		return
 	}
-	h.step(func(s *attach.Server) { s.Ask(from, m.epoch, m.first, h.links.Met(from, m.first-1), m.sessions) })
+	h.step(func(s *attach.Server) {
+		if delete(h.unbundled, from); !m.bundles {
+			h.unbundled[from] = true
+		}
+		s.Ask(from, m.epoch, m.first, h.links.Met(from, m.first-1), m.sessions)
+	})
 }
 
 // resume resends what some consumers of a session have missed.

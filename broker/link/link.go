@@ -156,16 +156,18 @@ func (l *Links) Leading(id uint64) bool {
 }
 
 // Pass implements group.Gate.
-func (l *Links) Pass(to queue.SessionKey, events []group.Event) []group.Event {
-	id := events[0].Group
+func (l *Links) Pass(parcels []group.Parcel) []group.Parcel {
+	id := parcels[0].Events[0].Group
 	w := l.known(id)
-	switch {
-	case w != nil && w.pass(to, events):
-		return nil
-	case w == nil || l.Stays(id):
-		return events
+	if w == nil {
+		return parcels
 	}
-	w.receive(l.Node, 0, to, events)
+	if parcels = w.pass(parcels); l.Stays(id) {
+		return parcels
+	}
+	for _, p := range parcels {
+		w.receive(l.Node, 0, p.To, p.Events)
+	}
 	return nil
 }
 

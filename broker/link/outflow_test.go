@@ -29,9 +29,11 @@ func TestManyConsumersDoNotFloodTheWayToTheirNode(t *testing.T) {
 	publisher := w.session(1, 200)
 	for number := range uint64(2) { // the second finds the way full
 		var b queue.Batch
-		b.Publish(1, number+1, ids, &message.Message{Head: message.Head{Priority: message.NoPriority}, Body: make([]byte, size)})
+		for i := range uint64(consumers) {
+			b.Publish(1, number*consumers+i+1, ids[i:i+1], &message.Message{Head: message.Head{Priority: message.NoPriority}, Body: make([]byte, size)})
+		}
 		publisher.propose(&b)
-		publisher.until("its confirm", func() bool { return publisher.confirmed[number+1] == 1 })
+		publisher.until("its confirms", func() bool { return publisher.confirmed[(number+1)*consumers] == 1 })
 	}
 	if waiting := way.bytes.Load(); waiting > 2*outflowMax+2*size {
 		t.Errorf("%d bytes wait for the way", waiting)

@@ -103,10 +103,12 @@ func (l *Links) events(from uint64, data []byte) error {
 	if w == nil {
 		return nil
 	}
-	replaceOutcome(m.events, unreadable, queue.Unavailable)
-	bytes := bytesOf(m.events)
-	w.receive(from, m.epoch, m.to, m.events)
-	w.taken(m.to, bytes)
+	for _, p := range m.parcels {
+		replaceOutcome(p.Events, unreadable, queue.Unavailable)
+		bytes := bytesOf(p.Events)
+		w.receive(from, m.epoch, p.To, p.Events)
+		w.taken(p.To, bytes)
+	}
 	return nil
 }
 

@@ -187,7 +187,8 @@ func (r *route) ask(a *attach.Action) bool {
 	r.links.Logger.Debug().Uint64("group", r.group).Uint64("node", a.Node).Uint64("epoch", a.Epoch).Msg("asking to be attached")
 	era, _ := r.links.eras(r.group)
 	if a.Node != r.links.Node {
-		return r.trySend(a, appendAttach(nil, kindAttach, &attachMessage{r.group, a.Epoch, r.links.First, era, a.Sessions}))
+		bundles := r.links.Upgrade.Format() >= format.V3
+		return r.trySend(a, appendAttach(nil, kindAttach, &attachMessage{r.group, a.Epoch, r.links.First, era, a.Sessions, bundles}))
 	}
 	local, epoch := r.links.Local(r.group), a.Epoch
 	return local != nil && !r.links.eraDiffers(r.group, era) && local.Attach(a.Sessions, func(last []uint64) bool { return r.attached(r.links.Node, epoch, last) }) == nil

@@ -12,12 +12,12 @@ import (
 // A message between nodes is a type byte followed by numbers and strings in the encoding of package peers:
 //
 //	attach    group, epoch, first session; sessions: node, session, consumers: number, last delivery seen; the group's era as the
-//	          sender knows it, unless it is the first
+//	          sender knows it; 1 if the sender takes bundles. Trailing zeros of these two are left out
 //	resume    as attach
 //	attached  group, epoch; for each session the number of its last batch
 //	refused   group, epoch, the leader or 0. Epoch 0: the sender no longer leads the group
 //	propose   group, epoch, revision of the metadata, node, session, number, batch
-//	events    group, epoch, node, session; events
+//	events    group, epoch; node, session, events. A bundle repeats the last three, and may use flagShared
 //	took      group, epoch, node, session, bytes
 //	again     no fields: earlier messages may have been lost
 //	leads     group: the sender has become its leader
@@ -40,6 +40,7 @@ type attachMessage struct {
 	first        uint64 // the first session of the node's current life
 	era          uint64 // of the group, as the sender knows it
 	sessions     []group.ResumingSession
+	bundles      bool // the sender takes bundles
 }
 
 type proposeMessage struct {
@@ -49,8 +50,7 @@ type proposeMessage struct {
 
 type eventsMessage struct {
 	group, epoch uint64
-	to           queue.SessionKey
-	events       []group.Event
+	parcels      []group.Parcel
 }
 
 type tookMessage struct {
@@ -66,6 +66,9 @@ func appendAttach(dst []byte, kind byte, m *attachMessage) []byte {
 		for _, seen := range s.Seen {
 			dst = peers.AppendNumbers(dst, uint64(seen.Consumer), seen.Number)
 		}
+	}
+	if m.bundles {
+		return peers.AppendNumbers(dst, m.era, 1)
 	}
 	if m.era > 0 {
 		dst = peers.AppendNumbers(dst, m.era)
@@ -95,45 +98,16 @@ func appendGone(dst []byte, id, epoch uint64, key queue.SessionKey) []byte {
 	return peers.AppendNumbers(append(dst, kindGone), id, epoch, key.Node, key.Session, 0)
 }
 
-// partLeast is the minimum size of records that are sent in place. Shorter ones are copied.
-const partLeast = 4 << 10
-
-// eventParts encodes an events message without copying long records.
-func eventParts(id, epoch uint64, to queue.SessionKey, events []group.Event) (parts [][]byte) {
-	room := 64
-	for i := range events {
-		if room += eventRoom; len(events[i].Data) < partLeast {
-			room += len(events[i].Data)
-		}
-	}
-	dst := peers.AppendNumbers(append(make([]byte, 0, room), kindEvents), id, epoch, to.Node, to.Session, uint64(len(events)))
-	from := 0
-	for i := range events {
-		e := &events[i]
-		dst = appendEvent(dst, e)
-		if len(e.Data) < partLeast {
-			dst = append(dst, e.Data...)
-			continue
-		}
-		parts = append(parts, dst[from:len(dst):len(dst)], e.Data)
-		from = len(dst)
-	}
-	return append(parts, dst[from:])
-}
-
-// eventRoom exceeds the encoded size of most events, without their records.
-const eventRoom = 48
-
 // Flags of an event.
 const (
 	flagRedelivered = 1 << iota
 	flagNoAck
 	flagStream
+	flagShared // in place of the records stands the number of an earlier event of the message, whose records begin with them
 )
 
 // appendEvent appends an event except for its records, which must follow.
-func appendEvent(dst []byte, e *group.Event) []byte {
-	flags := byte(0)
+func appendEvent(dst []byte, e *group.Event, flags byte) []byte {
 	if e.Redelivered {
 		flags |= flagRedelivered
 	}
@@ -167,6 +141,7 @@ func (r reader) attach() *attachMessage {
 	if len(r.Data) > 0 {
 		m.era = r.Number()
 	}
+	m.bundles = len(r.Data) > 0 && r.Number() == 1
 	return m
 }
 
@@ -183,18 +158,22 @@ func (r reader) took() *tookMessage {
 }
 
 func (r reader) events() *eventsMessage {
-	m := &eventsMessage{group: r.Number(), epoch: r.Number(), to: r.key()}
-	n := r.Count(16)
-	m.events = make([]group.Event, 0, n)
-	for range n {
-		m.events = append(m.events, r.event(m))
+	m := &eventsMessage{group: r.Number(), epoch: r.Number()}
+	records := make([][]byte, 0, 64) // of the events so far
+	for !r.Bad && (m.parcels == nil || len(r.Data) > 0) {
+		p := group.Parcel{To: r.key(), Events: make([]group.Event, r.Count(16))}
+		for i := range p.Events {
+			e := &p.Events[i]
+			e.Group, e.To = m.group, p.To
+			r.event(e, records)
+			records = append(records, e.Data)
+		}
+		m.parcels = append(m.parcels, p)
 	}
 	return m
 }
 
-func (r reader) event(m *eventsMessage) group.Event {
-	e := group.Event{Group: m.group}
-	e.To = m.to
+func (r reader) event(e *group.Event, earlier [][]byte) {
 	e.Kind, e.Outcome = queue.Kind(r.Byte()), queue.Outcome(r.Byte())
 	flags := r.Byte()
 	e.Redelivered, e.NoAck, e.Stream = flags&flagRedelivered != 0, flags&flagNoAck != 0, flags&flagStream != 0
@@ -202,9 +181,22 @@ func (r reader) event(m *eventsMessage) group.Event {
 	e.Channel, e.Number, e.Count = uint16(r.Number()), r.Number(), uint32(r.Number())
 	e.Index, e.Offset, e.Stride = r.Number(), uint32(r.Number()), uint32(r.Number())
 	e.Deliveries, e.Acquired, e.Ready = uint32(r.Number()), uint32(r.Number()), r.Number()
-	e.Data = r.Bytes()
-	r.Bad = r.Bad || !validEvent(&e)
-	return e
+	if flags&flagShared != 0 {
+		e.Data = r.shared(earlier)
+	} else {
+		e.Data = r.Bytes()
+	}
+	r.Bad = r.Bad || !validEvent(e)
+}
+
+// shared reads a reference to the records of an earlier event.
+func (r reader) shared(earlier [][]byte) []byte {
+	length, event := r.Number(), r.Number()
+	if event >= uint64(len(earlier)) || length > uint64(len(earlier[event])) {
+		r.Bad = true
+		return nil
+	}
+	return earlier[event][:length:length]
 }
 
 // unreadable is the wire value for queue.Unavailable, a group's answer to a Get whose message it cannot read. Nodes of every version drop a

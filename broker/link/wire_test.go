@@ -77,13 +77,14 @@ func TestWhatAnotherNodeSendsIsNotBelieved(t *testing.T) {
 // FuzzReceive: whatever a node sends, nothing panics.
 func FuzzReceive(f *testing.F) {
 	key := queue.SessionKey{Node: 4, Session: 100}
-	f.Add(appendAttach(nil, kindAttach, &attachMessage{1, 1, 50, 3, []group.ResumingSession{{Key: key, Seen: []queue.Seen{{Consumer: 1, Number: 2}}}}}))
+	f.Add(appendAttach(nil, kindAttach, &attachMessage{1, 1, 50, 3, []group.ResumingSession{{Key: key, Seen: []queue.Seen{{Consumer: 1, Number: 2}}}}, true}))
 	f.Add(appendAttached(nil, 1, 1, []uint64{1, 2}))
 	f.Add(slices.Concat(proposeParts(1, 1, 0, &oplog.Batch{From: oplog.Origin{Node: 4, Session: 100, Seq: 1}, Data: someBatch()})...))
 	f.Add(appendTook(nil, 1, 1, key, 100))
 	f.Add(slices.Concat(eventParts(1, 1, key, []group.Event{{
 		Effect: queue.Effect{Kind: queue.Deliver, Consumer: 1, Number: 1, Count: 2, Stride: 50}, Data: make([]byte, 100-runs.RecordGap),
 	}})...))
+	f.Add(sharedDelivery())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var r reader
 		for _, take := range []func(){
@@ -98,9 +99,11 @@ func FuzzReceive(f *testing.F) {
 				if r.Bad {
 					return
 				}
-				for _, e := range attachedTo(t, m).Receive(2, 1, m.to, m.events) {
-					for n := uint32(1); n < e.Count && len(e.Data) > 0; n++ {
-						e.Data = e.Data[e.Stride:] // as sessions do
+				for _, p := range m.parcels {
+					for _, e := range attachedTo(t, m.group, p.To).Receive(2, 1, p.To, p.Events) {
+						for n := uint32(1); n < e.Count && len(e.Data) > 0; n++ {
+							e.Data = e.Data[e.Stride:] // as sessions do
+						}
 					}
 				}
 			},
@@ -112,11 +115,11 @@ func FuzzReceive(f *testing.F) {
 }
 
 // attachedTo is the side of a session that has a consumer, and is attached to node 2.
-func attachedTo(t *testing.T, m *eventsMessage) *attach.Client {
-	c := attach.NewClient(attach.Options{Group: m.group, Node: 1, Patience: DefaultPatience, Backlog: attach.DefaultBacklog})
+func attachedTo(t *testing.T, id uint64, to queue.SessionKey) *attach.Client {
+	c := attach.NewClient(attach.Options{Group: id, Node: 1, Patience: DefaultPatience, Backlog: attach.DefaultBacklog})
 	var b queue.Batch
 	b.Add(&queue.Attach{Queue: 1, Consumer: 1, Request: 1})
-	if _, err := c.Propose(oplog.Batch{From: oplog.Origin{Node: m.to.Node, Session: m.to.Session, Seq: 1}, Data: b.Bytes()}, false); err != nil {
+	if _, err := c.Propose(oplog.Batch{From: oplog.Origin{Node: to.Node, Session: to.Session, Seq: 1}, Data: b.Bytes()}, false); err != nil {
 		t.Fatal(err)
 	}
 	c.Search(attach.Facts{Members: []uint64{2}})
