@@ -193,6 +193,7 @@ func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error)
 	o := c.onChannel
 	d := protocol.Delivery{Redelivered: e.Redelivered}
 	var m message.Message
+	var buffers streamBuffers
 	data, traced := e.Data, w.traced()
 	w.out = scratch.Grow(w.out, min(len(data)+int(e.Count)*framesRoom, outMax-len(w.out)))
 	for i := range e.Count {
@@ -204,7 +205,7 @@ func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error)
 		}
 		switch {
 		case e.Stream:
-			m.Props = streamed(m.Props, e.Ready+uint64(i), m.Flags&message.FlagCounts != 0)
+			m.Props = buffers.streamed(m.Props, e.Ready+uint64(i), m.Flags&message.FlagCounts != 0)
 		case e.Acquired > 0 || e.Deliveries > 0:
 			m.Props = withCounts(m.Props, e)
 		}

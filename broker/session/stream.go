@@ -83,12 +83,16 @@ func streamFilters(value protocol.RawValue) (hashes []uint32) {
 	return hashes
 }
 
+// streamBuffers is the memory in which the properties of consecutive deliveries are rewritten.
+type streamBuffers struct{ headers, props []byte }
+
 // streamed returns a message's properties as a stream consumer receives them: with the offset, always with a delivery mode, and without
 // what a RabbitMQ stream drops (the cluster id, a publisher's x-death, and tables and arrays other than CC whose names do not begin with x-).
-func streamed(props []byte, offset uint64, deadLetter bool) []byte {
+// They are valid until the next call.
+func (b *streamBuffers) streamed(props []byte, offset uint64, deadLetter bool) []byte {
 	p := protocol.Properties(props)
 	headers, _ := p.Headers()
-	kept := roomFor(headers)
+	kept := slices.Grow(b.headers[:0], len(headers)+addedHeaders)
 	for key, value := range headers.Each {
 		nested := value.Tag == 'F' || value.Tag == 'A' && string(key) != "CC"
 		switch {
@@ -100,7 +104,8 @@ func streamed(props []byte, offset uint64, deadLetter bool) []byte {
 		}
 	}
 	kept = protocol.AppendField(kept, "x-stream-offset", int64(offset))
-	out := protocol.Properties(protocol.AppendWithHeaders(make([]byte, 0, len(props)+addedHeaders), p, kept))
+	out := protocol.Properties(protocol.AppendWithHeaders(slices.Grow(b.props[:0], len(props)+addedHeaders), p, kept))
+	b.headers, b.props = kept, out
 	if _, ok := out.DeliveryMode(); !ok {
 		out = protocol.AppendWithDeliveryMode(nil, out, 1)
 	}
