@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -13,8 +14,11 @@ import (
 // through it: under load it would collect fifty times a second (docs/performance.md). So the collector's headroom grows with the allocation
 // rate, within a share of the budget, and when idle it is less than Go's default.
 const (
-	// collections is the target number of collections per second, as far as the headroom allows.
-	collections = 4
+	// The target time between collections, as far as the headroom allows, is intervalFactor times the processor time of one, within these
+	// bounds. With a thousand connections, scanning their stacks makes a collection ten times as costly as with one.
+	intervalFactor = 30
+	intervalLeast  = 250 * time.Millisecond
+	intervalMost   = 2 * time.Second
 	// collectorShare of the budget, and collectorMost, bound that headroom.
 	collectorShare = 8
 	collectorMost  = 64 << 20
@@ -24,16 +28,18 @@ const (
 	sampleLeast = 100 * time.Millisecond
 )
 
-// heap holds what the collector's headroom depends on, in bytes.
+// heap holds what the collector's headroom depends on. Sizes are in bytes.
 type heap struct {
 	live      uint64
-	scanned   uint64 // memory with pointers: it sets a collection's cost, unlike bodies and memtables
-	perSecond uint64 // allocated
+	scanned   uint64        // memory with pointers: it sets a collection's cost, unlike bodies and memtables
+	perSecond uint64        // allocated
+	cost      time.Duration // processor time of a collection
 }
 
 // gcPercent returns how much may be allocated until the collector runs, in percent of the live heap.
 func (h heap) gcPercent(most uint64) int {
-	room := max(min(h.perSecond/collections, most), min(h.scanned, h.live)/2, h.live/4, liveLeast)
+	interval := min(max(intervalFactor*h.cost, intervalLeast), intervalMost)
+	room := max(min(uint64(float64(h.perSecond)*interval.Seconds()), most), min(h.scanned, h.live)/2, h.live/4, liveLeast)
 	return int(100 * room / max(h.live, liveLeast))
 }
 
@@ -49,6 +55,22 @@ func (m *meter) rate(total uint64, now time.Time) uint64 {
 		*m = meter{total, uint64(float64(total-m.total) / passed.Seconds()), now}
 	}
 	return m.perSecond
+}
+
+// costMeter measures the processor time of a collection.
+type costMeter struct {
+	seconds float64
+	cycles  uint64
+	recent  [3]time.Duration
+}
+
+// cost takes the totals, and returns the lowest recent cost: the runtime also counts the time in which other processes had the processor.
+func (m *costMeter) cost(seconds float64, cycles uint64) time.Duration {
+	if cycles > m.cycles {
+		each := time.Duration((seconds - m.seconds) / float64(cycles-m.cycles) * float64(time.Second))
+		*m = costMeter{seconds, cycles, [...]time.Duration{each, m.recent[0], m.recent[1]}}
+	}
+	return slices.Min(m.recent[:])
 }
 
 // Pacer adjusts the headroom of Go's collector, once a second and after each collection. Go takes it as a percentage of the live heap, which
@@ -82,13 +104,18 @@ func (c *Pacer) run() {
 	defer close(c.stopped)
 	usual := debug.SetGCPercent(100)
 	defer debug.SetGCPercent(usual)
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/scan/total:bytes"}}
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/scan/total:bytes"},
+		{Name: "/cpu/classes/gc/total:cpu-seconds"}, {Name: "/gc/cycles/total:gc-cycles"},
+	}
 	metrics.Read(samples)
 	set, allocated := 100, meter{total: samples[1].Value.Uint64(), at: time.Now()}
+	var collections costMeter
 	for tick := time.Tick(time.Second); c.await(tick); {
 		metrics.Read(samples)
 		rate := allocated.rate(samples[1].Value.Uint64(), time.Now())
-		want := heap{live: samples[0].Value.Uint64(), scanned: samples[2].Value.Uint64(), perSecond: rate}.gcPercent(c.most.Load())
+		cost := collections.cost(samples[3].Value.Float64(), samples[4].Value.Uint64())
+		want := heap{live: samples[0].Value.Uint64(), scanned: samples[2].Value.Uint64(), perSecond: rate, cost: cost}.gcPercent(c.most.Load())
 		if want > set+set/8 || want < set-set/8 { // setting it briefly stops the world
 			set = want
 			debug.SetGCPercent(set)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestTheCollectorHasRoomUnderLoad: for what is allocated in a quarter of a second, as far as the budget goes, and at rest for half
-// of what it has to scan, or a quarter of what lives.
+// TestTheCollectorHasRoomUnderLoad: for what is allocated in a quarter of a second, or longer if collections are costly, as far as the
+// budget goes; at rest for half of what it has to scan, or a quarter of what lives.
 func TestTheCollectorHasRoomUnderLoad(t *testing.T) {
 	for _, c := range []struct {
 		heap
@@ -23,6 +23,11 @@ func TestTheCollectorHasRoomUnderLoad(t *testing.T) {
 		{heap{live: 1 << 20, perSecond: 64 << 30}, collectorMost, 1600},
 		{heap{live: 400 << 20, scanned: 500 << 20, perSecond: 64 << 30}, collectorMost, 50},
 		{heap{live: 64 << 20, perSecond: 64 << 30}, 32 << 20, 50},
+		{heap{live: 40 << 20, perSecond: 80 << 20, cost: 5 * time.Millisecond}, collectorMost, 50},
+		{heap{live: 40 << 20, perSecond: 20 << 20, cost: 50 * time.Millisecond}, collectorMost, 75},
+		{heap{live: 40 << 20, perSecond: 20 << 20, cost: time.Second}, collectorMost, 100},
+		{heap{live: 40 << 20, perSecond: 20 << 20, cost: time.Second}, 20 << 20, 50},
+		{heap{live: 40 << 20, cost: time.Second}, collectorMost, 25},
 	} {
 		if got := c.gcPercent(c.most); got != c.percent {
 			t.Errorf("%+v: %d %%", c, got)
@@ -60,6 +65,17 @@ func TestTheRateHoldsBetweenCollectionsThatComeQuickly(t *testing.T) {
 	for _, step := range []struct{ ms, total, rate uint64 }{{1, 500, 0}, {250, 1000, 4000}, {251, 1500, 4000}, {750, 1500, 1000}} {
 		if got := m.rate(step.total, began.Add(time.Duration(step.ms)*time.Millisecond)); got != step.rate {
 			t.Errorf("%+v: %d", step, got)
+		}
+	}
+}
+
+func TestOnlySeveralCostlyCollectionsInARowCount(t *testing.T) {
+	var m costMeter
+	for _, step := range []struct{ seconds, cycles, cost uint64 }{
+		{1, 1, 0}, {3, 3, 0}, {4, 4, 1}, {9, 5, 1}, {9, 5, 1}, {14, 6, 1}, {19, 7, 5}, {21, 8, 2},
+	} {
+		if got := m.cost(float64(step.seconds), step.cycles); got != time.Duration(step.cost)*time.Second {
+			t.Errorf("%+v: %v", step, got)
 		}
 	}
 }
