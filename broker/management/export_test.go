@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -173,6 +174,26 @@ func TestAnExportEndsWithItsUsersPermission(t *testing.T) {
 		server.Close()
 		if lines := strings.Count(string(text), "\n"); (lines == messages) != c.whole || (err == nil) != c.whole {
 			t.Errorf("after %s %s: %d messages, %v", c.method, c.path, lines, err)
+		}
+	}
+}
+
+// TestAnExportOverHTTP10HasALengthOrIsRefused: a proxy would pass on one that was cut off as complete.
+func TestAnExportOverHTTP10HasALengthOrIsRefused(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	publisher := w.client("guest", "/")
+	for _, want := range []int{http.StatusOK, http.StatusHTTPVersionNotSupported} {
+		for range 2 {
+			_, err := publisher.Publish("", "q", protocol.Properties{0, 0}, make([]byte, 1<<20))
+			w.must(err)
+		}
+		r, out := w.httpRequest("/queues/%2F/q/messages/export"), httptest.NewRecorder()
+		r.SetBasicAuth("guest", "guest")
+		r.ProtoMinor = 0
+		w.ServeHTTP(out, r)
+		if length := out.Header().Get("Content-Length"); out.Code != want || want == http.StatusOK && length != strconv.Itoa(out.Body.Len()) {
+			t.Errorf("status %d, want %d; %d bytes, announced as %q", out.Code, want, out.Body.Len(), length)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -80,6 +81,9 @@ func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 	if body.part, err = body.more(q.Context()); err != nil {
 		return nil, err
 	}
+	if body.part.Next != "" && !q.HTTP.ProtoAtLeast(1, 1) {
+		return nil, errNoChunks
+	}
 	return &api.Answer{Status: http.StatusOK, Body: api.Stream(body.write), Download: "messages.jsonl"}, nil
 }
 
@@ -138,6 +142,11 @@ var errNewEra = &api.Failure{
 	Status: http.StatusConflict, Kind: "conflict", Reason: "the queue's group was recovered or given up meanwhile, and may have lost messages: export it again",
 }
 
+var errNoChunks = &api.Failure{
+	Status: http.StatusHTTPVersionNotSupported, Kind: "http_version_not_supported",
+	Reason: "this export needs HTTP/1.1, since HTTP/1.0 would not show if it was cut off. If nginx is in between, set proxy_http_version 1.1",
+}
+
 // exportBody streams an export to the client, part by part.
 type exportBody struct {
 	part exportPart // the next to be sent
@@ -153,6 +162,9 @@ const (
 // write sends all parts. On failure it aborts the connection, so that the client cannot mistake a partial export for a complete one.
 func (b *exportBody) write(ctx context.Context, w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "application/x-ndjson")
+	if b.part.Next == "" {
+		w.Header().Set("Content-Length", strconv.Itoa(len(b.part.Lines)))
+	}
 	w.WriteHeader(http.StatusOK)
 	control := http.NewResponseController(w)
 	for {
