@@ -150,7 +150,7 @@ func (t *getBatch) take(queue string) error {
 	if failure != nil {
 		t.mode = "ack_requeue_true"
 	}
-	return cmp.Or(settle(t.conn, t.all, t.mode), failure)
+	return cmp.Or(t.settle(), failure)
 }
 
 // removes reports whether the mode takes the messages out of their queue for good.
@@ -170,19 +170,23 @@ func (t *getBatch) claimMemory(size uint64) error {
 	return t.ClaimAnswer(int64(api.Copies*size+min(further, messageBytesMax)), within)
 }
 
-func settle(c *client.Conn, all []found, mode string) error {
-	if len(all) == 0 {
+// settle settles the fetched messages. If it fails after it has removed some, those are the answer: an error would lose them.
+func (t *getBatch) settle() error {
+	if len(t.all) == 0 {
 		return nil
 	}
-	switch last := all[len(all)-1].head.DeliveryTag; mode {
+	switch last := t.all[len(t.all)-1].head.DeliveryTag; t.mode {
 	case "ack_requeue_false":
-		return c.Send(1, &protocol.BasicAck{DeliveryTag: last, Multiple: true})
+		return t.conn.Send(1, &protocol.BasicAck{DeliveryTag: last, Multiple: true})
 	case "ack_requeue_true":
-		return c.Send(1, &protocol.BasicNack{DeliveryTag: last, Multiple: true, Requeue: true})
+		return t.conn.Send(1, &protocol.BasicNack{DeliveryTag: last, Multiple: true, Requeue: true})
 	}
-	for i := range all {
-		m := &protocol.BasicReject{DeliveryTag: all[i].head.DeliveryTag, Requeue: mode == "reject_requeue_true"}
-		if err := c.Send(1, m); err != nil {
+	for i := range t.all {
+		switch err := t.conn.Send(1, &protocol.BasicReject{DeliveryTag: t.all[i].head.DeliveryTag, Requeue: !t.removes()}); {
+		case err != nil && i > 0 && t.removes():
+			t.all = t.all[:i]
+			return nil
+		case err != nil:
 			return err
 		}
 	}
