@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -56,7 +57,12 @@ func (t *To) UnmarshalJSON(data []byte) error {
 		return nil
 	}
 	var p place
-	if json.Unmarshal(data, &p) != nil || (p.Queue == nil) == (p.Exchange == nil) || p.Queue != nil && p.RoutingKey != nil {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&p); err != nil {
+		return fmt.Errorf("%w: %w", errTo, err)
+	}
+	if (p.Queue == nil) == (p.Exchange == nil) || p.Queue != nil && p.RoutingKey != nil {
 		return errTo
 	}
 	t.VHost, t.RoutingKey = p.VHost, p.RoutingKey

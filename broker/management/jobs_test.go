@@ -51,3 +51,22 @@ func TestACancellationThatWasNotAppliedIsNoSuccess(t *testing.T) {
 		w.do(200, "DELETE", job, "")
 	})
 }
+
+// TestNoPartOfAMoveIsIgnored: the job would take other messages than were meant, or send them elsewhere.
+func TestNoPartOfAMoveIsIgnored(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	w.do(201, "PUT", "/queues/%2F/r", "")
+	for body, says := range map[string]string{
+		`{"to":"nowhere"},"match":"size > 1"}`:                 "more than one value",
+		`{"to":"nowhere","match":"body != ` + "\xfc" + `"}`:    "not UTF-8",
+		`{"to":"nowhere","filter":"size > 1"}`:                 "filter",
+		`{"to":{"queue":"r","match":"size > 1"}}`:              "match",
+		`{"to":{"queue":"r","virtual_host":"other"}}`:          "virtual_host",
+		`{"to":{"exchange":"amq.direct","routing-key":"new"}}`: "routing-key",
+	} {
+		if r := w.as("guest", "POST", "/queues/%2F/q/moves", body); r.status != 400 || !strings.Contains(r.body, says) {
+			t.Errorf("%q: %d %s", body, r.status, r.body)
+		}
+	}
+}

@@ -81,6 +81,9 @@ func (q *request) task() (*jobs.Task, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, err := api.Decode(data); err != nil { // the decoder below ignores what follows a stray brace
+		return nil, api.BadRequest(err.Error())
+	}
 	var asked struct {
 		Match    given[string]   `json:"match"`
 		Messages given[[]string] `json:"messages"`
