@@ -136,7 +136,7 @@ func TestNoCommandActsOnMoreThanItsOptionsSay(t *testing.T) {
 		"import_messages - --vhost staging", "move_messages a b --match=", "retry_dead_letters a --match=", "rebalance all --queue-pattern=",
 		"--url= purge_queue q", "--node= purge_queue q", "close_all_connections --limit= bye", "close_all_connections --local bye",
 		"purge_queue q -N staging", "delete_queue q -P 15673", "purge_queue q --priority 0", "move_messages a b --number 1", "retry_dead_letters a --from 1h",
-		"move_messages a b --match size>1 --match age>1h",
+		"move_messages a b --match size>1 --match age>1h", "move_messages a b --routing-key k",
 	} {
 		f := newFake(t, nil)
 		if _, stderr, code := f.run(ownTool, strings.Fields(args)...); code != exitUsage || len(f.asked) > 0 {

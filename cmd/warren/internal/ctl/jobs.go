@@ -1,11 +1,14 @@
 package ctl
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/warrenmq/warren/broker/english"
 )
 
 var jobCommands = []*command{
@@ -87,6 +90,8 @@ func (c *call) moveElsewhere() (output, error) {
 		if key, given := c.more["routing-key"]; given {
 			to["routing_key"] = key
 		}
+	case c.more["routing-key"] != "":
+		return output{}, fail(exitUsage, "--routing-key goes with --exchange: messages that go to a queue keep their keys")
 	default:
 		to["queue"] = c.args[1]
 	}
@@ -96,26 +101,50 @@ func (c *call) moveElsewhere() (output, error) {
 	return c.move(c.more["match"], to)
 }
 
-// move starts a job, and shows its progress until it ends.
+// move starts a job, and waits for it unless --no-wait is given.
 func (c *call) move(match string, to any) (output, error) {
 	var j jobOf
 	body := map[string]any{"match": match, "to": to}
 	if err := c.client.do(http.MethodPost, api("queues", c.host(), c.args[0], "moves"), body, &j); err != nil {
 		return output{}, noQueue(err)
 	}
-	if !c.has("no-wait") {
-		shown := c.progress()
-		defer shown.end()
-		for j.State == "running" || j.State == "paused" {
-			shown.say("%s", j.bar())
-			time.Sleep(pollPause)
-			j = jobOf{ID: j.ID} // the API omits a problem that is over
-			if err := c.client.get(api("jobs", j.ID), &j); err != nil {
-				return output{}, fail(exitUnavailable, "job %s goes on; list_jobs shows how far it is: %v", j.ID, err)
-			}
+	if c.has("no-wait") {
+		return jobTable(j), nil
+	}
+	if err := c.awaitJob(&j); err != nil {
+		return output{}, err
+	}
+	out := jobTable(j)
+	if err := j.shortfall(); err != nil {
+		return output{}, cmp.Or(out.write(c), err)
+	}
+	return out, nil
+}
+
+// awaitJob updates j, and shows its progress, until it ends.
+func (c *call) awaitJob(j *jobOf) error {
+	shown := c.progress()
+	defer shown.end()
+	for j.State == "running" || j.State == "paused" {
+		shown.say("%s", j.bar())
+		time.Sleep(pollPause)
+		*j = jobOf{ID: j.ID} // the API omits a problem that is over
+		if err := c.client.get(api("jobs", j.ID), j); err != nil {
+			return fail(exitUnavailable, "job %s goes on; list_jobs shows how far it is: %v", j.ID, err)
 		}
 	}
-	return jobTable(j), nil
+	return nil
+}
+
+// shortfall returns an error if a job has ended without moving all that it was to move.
+func (j *jobOf) shortfall() error {
+	switch {
+	case j.State == "cancelled":
+		return fail(exitData, "job %s was cancelled", j.ID)
+	case j.Stayed > 0:
+		return fail(exitData, "%s in queue '%s'", english.Count(j.Stayed, "message has stayed", "messages have stayed"), j.Queue)
+	}
+	return nil
 }
 
 // pollPause is the interval at which a job's progress is polled.

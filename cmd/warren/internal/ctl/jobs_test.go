@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 )
@@ -28,7 +29,11 @@ func TestMovingWaitsForTheJob(t *testing.T) {
 	} {
 		f.asked, f.bodies = nil, nil
 		out, stderr, code := f.run(ownTool, append([]string{"-q"}, strings.Fields(line)...)...)
-		if out != head+row || code != 0 || f.bodies[0] != sent {
+		want := exitOK
+		if strings.Contains(line, " dead ") { // it has waited, and a message has stayed
+			want = exitData
+		}
+		if out != head+row || code != want || f.bodies[0] != sent {
 			t.Errorf("%s: %d %s\n%s\nsent %s", line, code, stderr, out, f.bodies)
 		}
 	}
@@ -41,6 +46,22 @@ func TestMovingWaitsForTheJob(t *testing.T) {
 	} {
 		if _, stderr, code := f.run(ownTool, strings.Fields(line)...); code == 0 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: %d %s", line, code, stderr)
+		}
+	}
+}
+
+// TestAMoveSucceedsOnlyIfNothingIsLeftToMove: a script may delete the queue next.
+func TestAMoveSucceedsOnlyIfNothingIsLeftToMove(t *testing.T) {
+	for job, want := range map[string]int{`"done","moved":5`: exitOK, `"done","stayed":1`: exitData, `"cancelled"`: exitData} {
+		f := newFake(t, map[string]string{"POST /api/queues/%2F/a/moves": `201 {"id":"7-1","state":` + job + `}`})
+		if _, stderr, code := f.run(ownTool, "move_messages", "a", "b"); code != want {
+			t.Errorf("%s: exit code %d, %s", job, code, stderr)
+		}
+		if out, _, code := f.run(ownTool, "move_messages", "a", "b", "--formatter", "json"); code != want || !json.Valid([]byte(out)) || !strings.Contains(out, "looked_at") {
+			t.Errorf("%s as JSON: exit code %d, %s", job, code, out)
+		}
+		if _, stderr, code := f.run(ownTool, "move_messages", "a", "b", "--no-wait"); code != exitOK {
+			t.Errorf("%s without waiting: exit code %d, %s", job, code, stderr)
 		}
 	}
 }
