@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -141,5 +142,36 @@ func TestAnInterruptedReceivePrintsWhatIsOnItsWay(t *testing.T) {
 	q, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
 	if printed := strings.Count(receiver.stdout.String(), "\n"); err != nil || printed+q.Messages != all {
 		t.Errorf("of %d messages, %d were printed and %d are left: %v", all, printed, q.Messages, err)
+	}
+}
+
+// TestNoSignalCostsReceiveAMessage. The signal arrives in the middle of a body, since that is more than a pipe holds.
+func TestNoSignalCostsReceiveAMessage(t *testing.T) {
+	const all, size = 10, 200_000
+	p := run(t, t.TempDir(), "--ephemeral")
+	ch := p.channel()
+	if _, err := ch.QueueDeclare("q", true, false, false, false, map[string]any{"x-queue-type": "quorum", "x-delivery-limit": 0}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		before string
+		signal syscall.Signal
+	}{{"", syscall.SIGINT}, {"", syscall.SIGTERM}, {"", syscall.SIGHUP}, {"trap '' HUP;", syscall.SIGHUP}} {
+		for range all {
+			publish(t, ch, "q", strings.Repeat("x", size-1))
+		}
+		cmd := exec.Command("sh", "-c", c.before+`exec "$0" "$@"`, binary, "receive", "q", "--count", fmt.Sprint(all), "--url", "amqp://"+p.addr)
+		out, err := cmd.StdoutPipe()
+		must(t, cmp.Or(err, cmd.Start()))
+		first, err := io.CopyN(io.Discard, out, 1)
+		must(t, cmp.Or(err, cmd.Process.Signal(c.signal)))
+		rest, err := io.Copy(io.Discard, out)
+		must(t, err)
+		failure := cmd.Wait()
+		left, err := ch.QueuePurge("q", false)
+		must(t, err)
+		if printed := int(first + rest); printed != (all-left)*size || (failure == nil) != (left == 0) || c.before != "" && left > 0 {
+			t.Errorf("%s %v: %d bytes printed, %d messages left: %v", c.before, c.signal, printed, left, failure)
+		}
 	}
 }

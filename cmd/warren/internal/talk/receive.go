@@ -12,6 +12,8 @@ import (
 	"unicode"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/broker/english"
 )
 
 // ErrEmpty is returned if there was no message.
@@ -40,16 +42,26 @@ func Receive(args []string) error {
 	if err := s.open(rest[0], false); err != nil {
 		return err
 	}
-	out := newPrinter(os.Stdout)
+	receive := s.take
 	if *follow {
-		return untilInterrupted(func(ctx context.Context) error { return s.lost(s.follow(ctx, rest[0], *count, out)) })
+		receive = s.follow
 	}
-	return s.lost(s.take(rest[0], *count, out))
+	out := newPrinter(os.Stdout)
+	if err := untilInterrupted(func(ctx context.Context) error { return s.lost(receive(ctx, rest[0], *count, out)) }); err != nil {
+		return err
+	}
+	if err := s.Close(); err != nil { // only its answer shows that the last ack has arrived
+		return fmt.Errorf("the last message may be delivered again: %w", err)
+	}
+	return nil
 }
 
 // take prints up to count messages that are ready.
-func (s *session) take(queue string, count int, out *printer) error {
+func (s *session) take(ctx context.Context, queue string, count int, out *printer) error {
 	for n := range count {
+		if ctx.Err() != nil {
+			return fmt.Errorf("interrupted after %s", english.Count(n, "message"))
+		}
 		m, there, err := s.channel.Get(queue, false)
 		if err != nil {
 			return err
@@ -72,7 +84,11 @@ const patience = time.Second
 
 // untilInterrupted calls run with a context that ends on interruption. It does not wait longer than patience for a run that hangs in a write.
 func untilInterrupted(run func(context.Context) error) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // as it is under nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	defer stop()
 	ended := make(chan error, 1)
 	go func() {

@@ -2,7 +2,10 @@ package talk
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
+	"io"
+	"net"
 	"os"
 	"strings"
 	"testing"
@@ -10,6 +13,7 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/brokertest"
+	"github.com/warrenmq/warren/protocol"
 )
 
 func TestAMalformedURLDoesNotShowItsPassword(t *testing.T) {
@@ -66,5 +70,39 @@ func TestSendSaysThatItIsBlocked(t *testing.T) {
 	b.Block(false)
 	if err := <-sent; err != nil {
 		t.Error(err)
+	}
+}
+
+// untilAck is a writer that fails at the first basic.ack.
+type untilAck struct{ io.Writer }
+
+func (w untilAck) Write(b []byte) (int, error) {
+	if bytes.Contains(b, protocol.AppendMethodFrame(nil, 1, &protocol.BasicAck{DeliveryTag: 1})) {
+		return 0, io.ErrClosedPipe
+	}
+	return w.Writer.Write(b)
+}
+
+func TestReceiveFailsIfItsAckIsLost(t *testing.T) {
+	b := brokertest.Start(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err := cmp.Or(err, Send([]string{"--url", b.URL(), "q", "body"})); err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	received := make(chan error, 1)
+	go func() {
+		received <- Receive([]string{"--url", strings.Replace(b.URL(), b.Addr(), l.Addr().String(), 1), "q"})
+	}()
+	client, err := l.Accept()
+	server, unreached := net.Dial("tcp", b.Addr())
+	if err := cmp.Or(err, unreached); err != nil {
+		t.Fatal(err)
+	}
+	go func() { _, _ = io.Copy(client, server) }()
+	_, _ = io.Copy(untilAck{server}, client)
+	_, _ = client.Close(), server.Close()
+	if err := <-received; err == nil || !strings.Contains(err.Error(), "delivered again") {
+		t.Errorf("it ends with %v", err)
 	}
 }
