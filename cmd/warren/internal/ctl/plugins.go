@@ -255,14 +255,17 @@ func writePlugins(file, text string) (written bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil { //nolint:gosec // it holds no secret
 		return false, err
 	}
+	_, absent := os.Stat(file)
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE, 0o644) //nolint:gosec // it holds no secret
 	if err != nil {
 		return false, err
 	}
 	if _, err = f.WriteString(text); err == nil && file != os.DevNull {
-		err = f.Truncate(int64(len(text)))
+		err = errors.Join(f.Truncate(int64(len(text))), f.Sync())
 	}
-	err = errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Close()); err == nil && absent != nil {
+		err = syncName(file)
+	}
 	return err == nil, err
 }
 
