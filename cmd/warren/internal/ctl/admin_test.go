@@ -137,6 +137,7 @@ func TestNoCommandActsOnMoreThanItsOptionsSay(t *testing.T) {
 		"--url= purge_queue q", "--node= purge_queue q", "close_all_connections --limit= bye", "close_all_connections --local bye",
 		"purge_queue q -N staging", "delete_queue q -P 15673", "purge_queue q --priority 0", "move_messages a b --number 1", "retry_dead_letters a --from 1h",
 		"move_messages a b --match size>1 --match age>1h", "move_messages a b --routing-key k",
+		"delete_messages a body!=k\xfc", "move_messages a --exchange x --routing-key k\xfc",
 	} {
 		f := newFake(t, nil)
 		if _, stderr, code := f.run(ownTool, strings.Fields(args)...); code != exitUsage || len(f.asked) > 0 {
