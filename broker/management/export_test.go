@@ -1,6 +1,8 @@
 package management
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -9,8 +11,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 
 	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/protocol"
@@ -194,6 +198,50 @@ func TestAnExportOverHTTP10HasALengthOrIsRefused(t *testing.T) {
 		w.ServeHTTP(out, r)
 		if length := out.Header().Get("Content-Length"); out.Code != want || want == http.StatusOK && length != strconv.Itoa(out.Body.Len()) {
 			t.Errorf("status %d, want %d; %d bytes, announced as %q", out.Code, want, out.Body.Len(), length)
+		}
+	}
+}
+
+// TestAnExportShowsTheQueueAtItsStart, or it would never end while publishers are faster. A message that a consumer holds is marked.
+func TestAnExportShowsTheQueueAtItsStart(t *testing.T) {
+	const messages = 4 // more than one part
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	c := w.client("guest", "/")
+	publish := func() {
+		_, err := c.Publish("", "q", protocol.Properties{0, 0}, make([]byte, 1<<20))
+		w.must(err)
+	}
+	for range messages {
+		publish()
+	}
+	_, err := c.Poll(t.Context(), "q")
+	w.must(err)
+	r, out := w.httpRequest("/queues/%2F/q/messages/export"), httptest.NewRecorder()
+	r.SetBasicAuth("guest", "guest")
+	w.ServeHTTP(interrupted{out, sync.OnceFunc(publish)}, r)
+	if lines, marked := strings.Count(out.Body.String(), "\n"), strings.Count(out.Body.String(), `"redelivered":true`); lines != messages || marked != 1 {
+		t.Errorf("%d messages, %d of them redelivered", lines, marked)
+	}
+}
+
+// TestAnInterruptedImportSaysWhereToGoOn: any other line would double messages, or skip them.
+func TestAnInterruptedImportSaysWhereToGoOn(t *testing.T) {
+	const line = `{"vhost":"/","queue":"q"}` + "\n"
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	for room, want := range map[int]string{1200: `"messages":1000,"next":1001,`, 2000: `"messages":1500,"next":1501,`} {
+		w.Deposit = func(_ context.Context, list []jsonline.Message) ([]int, error) {
+			if room -= len(list); room < 0 {
+				return nil, errors.New("low on disk")
+			}
+			return nil, nil
+		}
+		cut := io.MultiReader(strings.NewReader(strings.Repeat(line, 1500)+line[:9]), iotest.ErrReader(io.ErrUnexpectedEOF))
+		r, out := httptest.NewRequest("POST", "/api/messages/import", cut), httptest.NewRecorder()
+		r.SetBasicAuth("guest", "guest")
+		if w.ServeHTTP(out, r); out.Code != http.StatusServiceUnavailable || !strings.Contains(out.Body.String(), want) {
+			t.Errorf("%d %s, want %s", out.Code, out.Body, want)
 		}
 	}
 }
