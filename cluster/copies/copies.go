@@ -144,43 +144,45 @@ func (c *Copies) neverHad(id uint64) bool {
 }
 
 // Arrange sets the current layout. It opens the groups that are to have a copy here and have none, and drops those that this node has left.
-func (c *Copies) Arrange(places map[uint64]Place) error {
+// A group that fails holds up no other: even after an error, no session or open copy is in a past era.
+func (c *Copies) Arrange(places map[uint64]Place) (err error) {
 	l := newLayout(places)
 	c.mu.Lock()
 	c.layout.Store(l)
 	c.mu.Unlock()
+	c.endEras(l)
 	for _, id := range l.IDs {
-		c.advance(id, l)
-		if err := c.checkLeaving(id, l); err != nil {
-			return err
-		}
-		if !l.Holds(id, c.Node) {
-			continue
-		}
-		if err := c.heal(id, l); err != nil {
-			return err
-		}
-		if !c.serves(id) && c.Refuses(id) == nil && !c.given[id] {
-			if err := c.open(id, l.initialMembers(id, c.Node)); err != nil {
-				return err
-			}
-		}
+		err = errors.Join(err, c.arrange(id, l))
 	}
 	c.search()
-	c.giveUp(l)
-	return c.dropLeft(l)
+	if err == nil { // otherwise a copy that is not open may be needed
+		c.giveUp(l)
+	}
+	return errors.Join(err, c.dropLeft(l))
 }
 
-func (c *Copies) dropLeft(l *Layout) error {
+// arrange takes the next step for one group.
+func (c *Copies) arrange(id uint64, l *Layout) error {
+	c.advance(id, l)
+	if err := c.heal(id, l); err != nil {
+		return err
+	}
+	if err := c.checkLeaving(id, l); err != nil {
+		return err
+	}
+	if !l.Holds(id, c.Node) || c.serves(id) || c.Refuses(id) != nil || c.given[id] {
+		return nil
+	}
+	return c.open(id, l.initialMembers(id, c.Node))
+}
+
+func (c *Copies) dropLeft(l *Layout) (err error) {
 	for id := range c.Groups.Served() {
-		if l.Holds(id, c.Node) || !c.Member.Left(id) {
-			continue
-		}
-		if err := c.leave(id, l); err != nil {
-			return err
+		if !l.Holds(id, c.Node) && c.Member.Left(id) {
+			err = errors.Join(err, c.leave(id, l))
 		}
 	}
-	return nil
+	return err
 }
 
 // leave closes a copy and drops it, unless the node was added again meanwhile: the leader may know a newer layout.

@@ -3,16 +3,26 @@ package copies
 // A group that has permanently lost most of its members starts a new era when an operator orders it. Data stored in an earlier era does not
 // belong to the group any more, except for the copy from which the new era continues.
 
-// advance ends this node's part in a past era of a group. A group that is to have a copy here is reopened afterwards. The sessions are
-// notified first, so that none talks to a leader of the previous era.
+// endEras notifies the sessions of new eras, so that none talks to a leader of a past one. What such a leader has said about the release of
+// a copy no longer holds.
+func (c *Copies) endEras(l *Layout) {
+	for _, id := range l.IDs {
+		if era := l.Of(id).Era; era != 0 && c.eras[id] != era {
+			c.eras[id] = era
+			c.Groups.Renewed(id)
+			delete(c.closed, id)
+			c.mu.Lock()
+			delete(c.asked, id)
+			c.mu.Unlock()
+		}
+	}
+}
+
+// advance ends this node's part in a past era of a group. A group that is to have a copy here is reopened afterwards.
 func (c *Copies) advance(id uint64, l *Layout) {
 	era := l.Of(id).Era
 	if era == 0 {
 		return
-	}
-	if c.eras[id] != era {
-		c.eras[id] = era
-		c.Groups.Renewed(id)
 	}
 	switch {
 	case c.serves(id):

@@ -89,6 +89,9 @@ func (c *Copies) giveUp(l *Layout) {
 			return
 		}
 	}
+	if len(c.closed)+len(c.Groups.Served()) > 0 { // groups that have begun to move away meanwhile
+		return
+	}
 	if !c.left {
 		c.left = true
 		c.Member.Anew(c.givesUp)

@@ -50,7 +50,11 @@ const (
 
 // heal gives up the copy of a group if it is damaged, and lets the other members send theirs. It takes several calls: the copy is closed
 // once the group would stay available without it, and dropped once the group relies on none of its data.
+// A copy that it has closed is either dropped or used again, however the members change meanwhile.
 func (c *Copies) heal(id uint64, l *Layout) error {
+	if _, begun := c.closed[id]; !begun && (!l.Holds(id, c.Node) || !l.replaceable(id, c.Node)) {
+		return nil
+	}
 	damage, served := c.Groups.Served()[id]
 	if !served {
 		damage = c.Refuses(id)
@@ -58,13 +62,14 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 	if damage == nil && !c.given[id] {
 		damage = c.givesUp
 	}
-	if damage == nil || !l.replaceable(id, c.Node) || c.spoilt[id] && c.givesUp == nil {
+	if damage == nil || c.spoilt[id] && c.givesUp == nil {
 		return nil
 	}
 	if !served && c.stillNeeded(id) {
 		c.Logger.Warn().Uint64("group", id).Msg("the group cannot do without this node's copy: another one has gone meanwhile. It is used again")
 		delete(c.closed, id)
-		c.note(id, nil) // so that Arrange reopens it
+		c.note(id, nil)    // so that Arrange reopens it
+		delete(c.seen, id) // even if it is to leave
 		c.reopened = c.reopened || !errors.Is(damage, oplog.ErrOutdated)
 		return nil
 	}
@@ -72,7 +77,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 		return nil
 	}
 	if !served {
-		return c.replace(id)
+		return c.replace(id, l)
 	}
 	c.Logger.Error().Err(damage).Uint64("group", id).Msg("this node's copy of the group is no longer used")
 	c.note(id, damage)
@@ -101,8 +106,8 @@ func (c *Copies) stillNeeded(id uint64) bool {
 	return asked == nil || asked.answer == no
 }
 
-// replace drops a closed copy, and opens an empty one for the others to fill, unless the node is giving up all groups.
-func (c *Copies) replace(id uint64) error {
+// replace drops a closed copy, and opens an empty one for the others to fill, unless the node is to leave this group or all.
+func (c *Copies) replace(id uint64, l *Layout) error {
 	delete(c.closed, id) // the group has released it
 
 	if _, err := c.Member.Term(id); err != nil && c.givesUp == nil { // the node cannot keep its id without knowing its term and vote
@@ -122,6 +127,9 @@ func (c *Copies) replace(id uint64) error {
 	if c.givesUp != nil {
 		c.given[id] = true
 		c.Member.Look()
+		return nil
+	}
+	if !l.Holds(id, c.Node) {
 		return nil
 	}
 	c.Logger.Warn().Uint64("group", id).Msg("the damaged copy of the group was dropped; the others send theirs")
