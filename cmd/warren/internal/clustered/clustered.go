@@ -354,9 +354,8 @@ func (n *Node) arrange(v *membership.View) {
 	}
 	if err := b.Arrange(layout(v)); err != nil {
 		n.Logger.Error().Err(err).Msg("a group cannot be opened or closed")
-		return
 	}
-	n.arranged.set(v)
+	n.arranged.set(v) // past eras have ended in any case
 }
 
 func layout(v *membership.View) map[uint64]broker.Placement {

@@ -15,8 +15,7 @@ import (
 const (
 	// rejoinTime bounds that wait, because messages flow while etcd is away.
 	rejoinTime = 5 * time.Second
-	// enterTime bounds the wait for eras that the node knows of, so that a group that cannot be opened does not stop all others for ever.
-	// The controller may first spend 5 s on a write to etcd.
+	// enterTime is the interval of errors in the log while the node has not entered eras that it knows of. That wait has no bound.
 	enterTime = 30 * time.Second
 )
 
@@ -28,16 +27,22 @@ func (c *current) rejoin(done func()) {
 		asking, cancel := context.WithTimeout(c.running, rejoinTime)
 		defer cancel()
 		told := catchUpWith(asking, n.nodesPart)
-		entering, cancel := context.WithTimeout(c.running, enterTime)
-		defer cancel()
-		switch entered := n.arranged.awaitEras(entering, n.registry.View()); {
-		case c.running.Err() != nil:
-		case !entered:
-			n.Logger.Error().Msg("this node was frozen, and has not reopened the groups that were recovered: it takes messages again, and may lose theirs")
-		case !told:
+		if n.enterEras(c.running, n.registry.View); !told && c.running.Err() == nil {
 			n.Logger.Warn().Msg("this node was frozen, and etcd does not tell whether its groups were recovered without it: it takes messages again")
 		}
 	})
+}
+
+// enterEras waits until the broker has left the eras that are over, or ctx ends.
+func (n *Node) enterEras(ctx context.Context, view func() *membership.View) {
+	for {
+		entering, cancel := context.WithTimeout(ctx, enterTime)
+		entered := n.arranged.awaitEras(entering, view())
+		if cancel(); entered || ctx.Err() != nil {
+			return
+		}
+		n.Logger.Error().Msg("this node was frozen, and takes no messages until it has closed the groups that were recovered without it: check its disk, or restart it")
+	}
 }
 
 // arranged is the last view by which the broker has opened and closed its groups.

@@ -2,6 +2,7 @@ package clustered
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/warrenmq/warren/cluster/membership"
@@ -27,4 +28,16 @@ func TestANodeThatKnowsOfARecoveryWaitsToEnterIt(t *testing.T) {
 	case <-time.After(rejoinTime):
 		t.Error("it takes no messages in the new era")
 	}
+}
+
+// TestNoTimeoutLetsANodeGoOnInAPastEra: whatever it confirmed there would be lost.
+func TestNoTimeoutLetsANodeGoOnInAPastEra(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, v, began := &Node{}, &membership.View{Groups: map[uint64]membership.Group{1: {Era: 1}}}, time.Now()
+		time.AfterFunc(time.Hour, func() { n.arranged.set(v) })
+		n.enterEras(t.Context(), func() *membership.View { return v })
+		if waited := time.Since(began); waited != time.Hour {
+			t.Errorf("it takes messages after %v", waited)
+		}
+	})
 }
