@@ -181,7 +181,7 @@ func (m *member) reachVoters() {
 
 // nextConfChange picks the next membership change, in this order: add a missing node as a learner; promote a learner that has caught up, or
 // remove an unwanted one; and, once all wanted nodes vote, remove an unwanted voter. A damaged leader leaves that to its successor.
-// Before it leaves fewer than three copies, the leader reads its own.
+// Before that last step, the leader reads its own copy: the unwanted one may be the last that is intact.
 func (m *member) nextConfChange() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	conf := m.log.conf
 	for _, id := range m.wantVoters {
@@ -218,7 +218,7 @@ func (m *member) nextConfChange() (kind raftpb.ConfChangeType, node uint64, due 
 			m.handOver(m.serving(m.wantVoters))
 			return 0, 0, false
 		}
-		return raftpb.ConfChangeRemoveNode, id, len(conf.Voters) > 3 || m.mayBeOnlyCopy()
+		return raftpb.ConfChangeRemoveNode, id, m.mayBeOnlyCopy()
 	}
 	return 0, 0, false
 }

@@ -31,3 +31,26 @@ func TestShrinkingKeepsAnIntactCopy(t *testing.T) {
 		})
 	}
 }
+
+// TestShrinkingToThreeKeepsAnIntactCopy: a copy can be damaged for months without being read.
+func TestShrinkingToThreeKeepsAnIntactCopy(t *testing.T) {
+	for spoilt, want := range map[int]int{2: 3, 3: 4} {
+		seeded(t, 1)
+		p, all := ledByTheFirst(t), []uint64{1, 2, 3, 4}
+		reach := func(wish []uint64) {
+			must(t, p.each(all, func(a *actor) error { return a.host.Reach(theGroup, wish) }))
+			must(t, p.run(20*electionTicks))
+		}
+		must(t, p.stage.add(4, nil).start())
+		reach(all)
+		first := p.writeMany(2)
+		p.snapshotAll()
+		for _, id := range all[:spoilt] {
+			p.spoil(p.stage.actors[id], first)
+		}
+		if reach(all[:3]); len(p.stage.actors[1].member.log.conf.Voters) != want {
+			t.Errorf("%d damaged copies, want %d voters:\n%s", spoilt, want, p.status())
+		}
+		must(t, p.stage.end())
+	}
+}
