@@ -104,12 +104,15 @@ func (c *Controller) Step(ctx context.Context) {
 }
 
 // arrivals returns the updated records of groups that have completed their move or a step of it, as their leader on this node knows.
-// An only copy that was moving to a node that is not alive stays where it is.
+// An only copy that was moving to a node that is not alive stays where it is. A record that lacks the group's era is replaced.
 func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64]membership.Group {
 	done := map[uint64]membership.Group{}
 	for _, s := range list {
 		g, ok := v.Groups[s.Group]
-		if !ok || g.From == 0 && len(g.Former)+len(g.Voters) == 0 || s.Leader != self {
+		if ok && s.Era > g.Era && len(s.Voters) > 0 { // etcd was restored from before a recovery, and sessions would find no leader
+			done[s.Group] = membership.Group{Members: slices.Clone(s.Voters), Size: g.Size, Era: s.Era}
+		}
+		if !ok || s.Era != g.Era || g.From == 0 && len(g.Former)+len(g.Voters) == 0 || s.Leader != self {
 			continue
 		}
 		switch {
