@@ -1,0 +1,66 @@
+package copies
+
+import (
+	"errors"
+	"testing"
+)
+
+// TestAStartingNodeEntersTheEraFirst: its old copy must not be open for a moment.
+func TestAStartingNodeEntersTheEraFirst(t *testing.T) {
+	n := newNode(t, map[uint64]Place{1: {Members: three.Members, Era: 1, Kept: 2}})
+	if err := n.copies.Begin(); err != nil {
+		t.Fatal(err)
+	}
+	n.did("advance 1 to 1, keep: false, first: []", "open 1 []")
+}
+
+// TestASurvivorThatIsToLeaveBeginsTheEra: nobody else can.
+func TestASurvivorThatIsToLeaveBeginsTheEra(t *testing.T) {
+	n := newNode(t, nil)
+	n.arrange(map[uint64]Place{1: {Members: []uint64{2}}})
+	n.unknown = []uint64{1}
+	n.arrange(map[uint64]Place{1: {Members: []uint64{3}, First: []uint64{1}, From: 1, Era: 1, Kept: 1}})
+	n.did("renewed 1", "advance 1 to 1, keep: true, first: [1]", "open 1 [1]")
+}
+
+// TestANodeThatMayHaveVotedBeginsNoGroup: an unreadable term is not the same as none.
+func TestANodeThatMayHaveVotedBeginsNoGroup(t *testing.T) {
+	n := newNode(t, nil)
+	n.forgot = 1
+	n.arrange(map[uint64]Place{1: {Members: []uint64{2, 3, 4}, First: three.First}})
+	n.did()
+}
+
+// TestARemovedCopyThatIsWantedStays: the leader is about to add it again.
+func TestARemovedCopyThatIsWantedStays(t *testing.T) {
+	n := newNode(t, nil)
+	n.served[1], n.gone = nil, []uint64{1}
+	n.arrange(map[uint64]Place{1: three})
+	n.did()
+}
+
+// TestACopyIsReplacedInALaterEra as in the first: it stays closed until it is dropped.
+func TestACopyIsReplacedInALaterEra(t *testing.T) {
+	n := newNode(t, nil)
+	n.served[1], n.free[1], n.eras[1] = errRotten, true, 1
+	for range 4 {
+		n.arrange(map[uint64]Place{1: {Members: three.Members, Era: 1}})
+		n.answer()
+	}
+	n.did("renewed 1", "release 1? closed: false", "close 1", "release 1? closed: true", "drop 1", "open 1 []")
+}
+
+// TestANodeDoesNotBeginAnewWithACopyThatWasNotReleased, even one that it cannot open.
+func TestANodeDoesNotBeginAnewWithACopyThatWasNotReleased(t *testing.T) {
+	for why, place := range map[error]Place{errRotten: three, errors.New("too many open files"): {Members: []uint64{2}, From: 1}} {
+		n := newNode(t, nil)
+		n.stuck, n.stored[1] = errors.New("it stays"), why
+		for range 10 {
+			_ = n.copies.Arrange(map[uint64]Place{1: place})
+			n.answer()
+		}
+		if n.copies.left {
+			t.Errorf("%v: done was %q", why, n.done)
+		}
+	}
+}
