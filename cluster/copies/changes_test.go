@@ -6,15 +6,16 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 )
 
-// pass lets so many seconds go by, with one Arrange and its answers in each. It forgets the requests for release.
-func (n *node) pass(places map[uint64]Place, seconds int) {
-	for range seconds {
+// pass runs Arrange and its answers so many times, and ages the closed copies each time. It forgets the requests for release.
+func (n *node) pass(places map[uint64]Place, rounds int) {
+	for range rounds {
 		n.arrange(places)
 		n.answer()
-		time.Sleep(time.Second)
+		for id, at := range n.copies.closed {
+			n.copies.closed[id] = at.Add(-releaseTimeout / 3)
+		}
 	}
 	n.done = slices.DeleteFunc(n.done, func(what string) bool { return strings.HasPrefix(what, "release") })
 }
