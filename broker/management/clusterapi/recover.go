@@ -114,6 +114,7 @@ func (q *request) lostGroup() (g *groupView, l loss, done api.Object, err error)
 	if s.Nodes.Single() {
 		return nil, l, nil, cluster.ErrAlone
 	}
+	before := s.Nodes.Wanted()
 	for _, one := range s.groupViews(q.Context()) {
 		if fmt.Sprint(one.id) == q.Values["group"] {
 			g = one
@@ -126,6 +127,9 @@ func (q *request) lostGroup() (g *groupView, l loss, done api.Object, err error)
 	kept := g.wanted.Kept // never cleared, so it may date from an earlier recovery
 	if m := g.members[kept]; m != nil && m.state != "down" && (g.leader == kept || g.leader == 0 && g.wanted.Alone == kept && len(m.Voters) < 2) {
 		return g, l, api.Object{"group": g.id, "kept": names(kept), "already": true}, nil // the recovery is complete or in progress
+	}
+	if before[g.id].Era != g.wanted.Era { // the reports may be older than the era, and show nothing of it
+		return nil, l, nil, api.BadRequest(fmt.Sprintf("group %d has just begun anew: look again", g.id))
 	}
 	l, err = g.loss(names)
 	return g, l, nil, api.Wrong(err)

@@ -1,8 +1,10 @@
 package clusterapi
 
 import (
+	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/management/cluster"
@@ -135,5 +137,26 @@ func TestNothingIsGivenUpWhileAllNodesRun(t *testing.T) {
 		if len(list) == 0 || slices.ContainsFunc(list, harms) {
 			t.Errorf("%s: %v", name, list)
 		}
+	}
+}
+
+// TestAGroupIsNotGivenUpTwiceAtOnce: reports from before its new era do not show what it has confirmed since.
+func TestAGroupIsNotGivenUpTwiceAtOnce(t *testing.T) {
+	q := scene{down: []uint64{3}}.request(t)
+	q.HTTP.URL.RawQuery = "force=true"
+	var era atomic.Uint64
+	q.Nodes.Groups = func() []cluster.GroupMember {
+		era.Store(1) // another request is quicker
+		return nil
+	}
+	q.Nodes.Wanted = func() map[uint64]cluster.GroupWish {
+		return map[uint64]cluster.GroupWish{7: []cluster.GroupWish{{Members: []uint64{3}}, {Members: []uint64{1}, Era: 1}}[era.Load()]}
+	}
+	q.Nodes.Renew = func(context.Context, uint64, uint64, []uint64) error {
+		t.Error("the new era is given up")
+		return nil
+	}
+	if said := refusal(q.giveUpGroup()); !strings.Contains(said, "look again") {
+		t.Errorf("%q", said)
 	}
 }
