@@ -45,13 +45,13 @@ func (s *Store) commit(ctx context.Context, t meta.Txn) (revision int64, err err
 
 // attempt commits t, guarded by the assumed revisions of its owners. If one has changed, it writes nothing and returns errMoved.
 func (s *Store) attempt(ctx context.Context, t meta.Txn, owners owners) (revision int64, err error) {
-	ops, err := s.operations(ctx, t.Ops, owners)
-	if err != nil {
-		return 0, err
-	}
 	began, deadline := int64(0), t.Deadline
-	for _, p := range s.divide(owners.guard(t.Guards), ops) {
-		revision, err = s.transact(ctx, deadline, p.guards, p.since(began), owners)
+	for _, p := range s.divide(owners.guard(t.Guards), lastOfEachKey(t.Ops)) {
+		ops, err := s.operations(ctx, p.ops, owners) // part by part: for all at once it could take longer than the first part has
+		if err != nil {
+			return 0, err
+		}
+		revision, err = s.transact(ctx, deadline, p.guards, since(began, ops), owners)
 		if errors.Is(err, errMoved) && began > 0 {
 			return 0, meta.ErrConflict
 		}
@@ -63,16 +63,29 @@ func (s *Store) attempt(ctx context.Context, t meta.Txn, owners owners) (revisio
 	return revision, nil
 }
 
-// operations converts the last op for each key to etcd's form.
-func (s *Store) operations(ctx context.Context, ops []meta.Op, owners owners) ([]clientv3.Op, error) {
-	last := map[string]int{}
+// lastOfEachKey returns the ops that no later one overwrites.
+func lastOfEachKey(ops []meta.Op) []meta.Op {
+	last := make(map[string]int, len(ops))
 	for i := range ops {
 		last[ops[i].Key] = i
 	}
-	var list []clientv3.Op
+	if len(last) == len(ops) {
+		return ops
+	}
+	var list []meta.Op
 	for i, op := range ops {
+		if last[op.Key] == i {
+			list = append(list, op)
+		}
+	}
+	return list
+}
+
+// operations converts ops to etcd's form.
+func (s *Store) operations(ctx context.Context, ops []meta.Op, owners owners) ([]clientv3.Op, error) {
+	list := make([]clientv3.Op, 0, len(ops))
+	for _, op := range ops {
 		switch {
-		case last[op.Key] != i:
 		case op.Delete:
 			list = append(list, clientv3.OpDelete(s.Prefix+op.Key))
 		case op.Ephemeral:
@@ -166,7 +179,7 @@ func changed(responses []*etcdserverpb.ResponseOp) bool {
 	return false
 }
 
-// keyOf returns the key that an op writes, also if it is a conditional deletion: see part.since.
+// keyOf returns the key that an op writes, also if it is a conditional deletion: see since.
 func (s *Store) keyOf(op *clientv3.Op) string {
 	if op.IsTxn() {
 		_, then, _ := op.Txn()

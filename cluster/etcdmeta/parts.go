@@ -9,28 +9,33 @@ import (
 // part is a piece of a transaction that fits etcd's limits.
 type part struct {
 	guards []meta.Guard
-	ops    []clientv3.Op
+	ops    []meta.Op
 }
 
 // divide splits a transaction that is too large into parts, in the order of its ops. The first part decides. Every part carries the guards
 // of the keys that the transaction does not write, and those of the keys that the part writes. A failure between two parts leaves the rest
 // undone; the caller of such a transaction must define what that means, as topology.Editor does.
-func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
+func (s *Store) divide(guards []meta.Guard, ops []meta.Op) []part {
 	octets := guardsSize(guards)
 	for i := range ops {
-		octets += opSize(&ops[i])
+		octets += s.opSize(&ops[i])
 	}
 	if len(ops) <= s.MaxOps && compared(guards) <= s.MaxOps && octets <= s.MaxBytes {
 		return []part{{guards: guards, ops: ops}}
 	}
-	place := make(map[string]int, len(ops)) // index of an op, by key
+	place := make(map[string]int, len(guards)) // index of the op that writes a guarded key; -1: none does
+	for _, g := range guards {
+		place[g.Key] = -1
+	}
 	for i := range ops {
-		place[string(ops[i].KeyBytes())] = i
+		if _, guarded := place[ops[i].Key]; guarded {
+			place[ops[i].Key] = i
+		}
 	}
 	own := make(map[int][]meta.Guard, len(guards)) // by the index of the op that they guard
 	var whole []meta.Guard
 	for _, g := range guards {
-		if i, written := place[s.Prefix+g.Key]; written {
+		if i := place[g.Key]; i >= 0 {
 			own[i] = append(own[i], g)
 		} else {
 			whole = append(whole, g)
@@ -40,7 +45,7 @@ func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 	var list []part
 	octets, count := 0, 0
 	for i := range ops {
-		more, counts := opSize(&ops[i])+guardsSize(own[i]), max(1, compared(own[i]))
+		more, counts := s.opSize(&ops[i])+guardsSize(own[i]), max(1, compared(own[i]))
 		if len(list) == 0 || count+counts > most || octets+more > s.MaxBytes {
 			list = append(list, part{guards: append([]meta.Guard(nil), whole...)})
 			octets, count = guardsSize(whole), 0
@@ -48,7 +53,7 @@ func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 		octets, count = octets+more, count+counts
 		p := &list[len(list)-1]
 		p.guards = append(p.guards, own[i]...)
-		p.ops = append(p.ops, ops[i])
+		p.ops = ops[i-len(p.ops) : i+1]
 	}
 	return list
 }
@@ -66,11 +71,12 @@ func compared(guards []meta.Guard) int {
 const fieldOverhead = 64
 
 // opSize returns an upper bound of an op's size in a request. A delete may be wrapped in a transaction of its own: see since.
-func opSize(op *clientv3.Op) int {
-	if op.IsDelete() {
-		return 3 * (len(op.KeyBytes()) + fieldOverhead)
+func (s *Store) opSize(op *meta.Op) int {
+	key := len(s.Prefix) + len(op.Key) + fieldOverhead
+	if op.Delete {
+		return 3 * key
 	}
-	return len(op.KeyBytes()) + len(op.ValueBytes()) + fieldOverhead
+	return key + len(op.Value)
 }
 
 // guardsSize returns an upper bound of the size of guards in a request: each is compared, and read if the transaction fails.
@@ -83,12 +89,12 @@ func guardsSize(guards []meta.Guard) (octets int) {
 
 // since returns the ops of a part. began is the revision of the first part, or 0 for the first part itself. Later parts delete only pairs
 // that existed at that revision: a pair that was recreated since belongs to another writer.
-func (p *part) since(began int64) []clientv3.Op {
+func since(began int64, ops []clientv3.Op) []clientv3.Op {
 	if began == 0 {
-		return p.ops
+		return ops
 	}
-	list := make([]clientv3.Op, len(p.ops))
-	for i, op := range p.ops {
+	list := make([]clientv3.Op, len(ops))
+	for i, op := range ops {
 		if list[i] = op; !op.IsDelete() {
 			continue
 		}

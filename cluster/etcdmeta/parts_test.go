@@ -248,3 +248,21 @@ func TestAParentThatChangesBetweenTheParts(t *testing.T) {
 		}
 	}
 }
+
+// TestTheFirstPartDoesNotWaitForTheRest to be prepared, since it has a deadline. Here it fails, so nothing else is.
+func TestTheFirstPartDoesNotWaitForTheRest(t *testing.T) {
+	const count = 50_000
+	a := small(t, 128).open(Options{})
+	txn := meta.Txn{Guards: []meta.Guard{{Key: a.many(1)[0]}}}
+	for i := range count {
+		txn.Ops = append(txn.Ops, remove(fmt.Sprint("binding", i)))
+	}
+	allocations := testing.AllocsPerRun(1, func() {
+		if _, err := a.Commit(t.Context(), txn, nil); !errors.Is(err, meta.ErrConflict) {
+			t.Error(err)
+		}
+	})
+	if allocations > count {
+		t.Errorf("%v allocations for %d ops", allocations, count)
+	}
+}
