@@ -149,6 +149,9 @@ func (q *Queue) EndsByItself() bool { return q.AutoDelete || q.MayExpire() }
 // MayEnd is like EndsByItself, but in a cluster also true if the queue may disappear with its node while clients of other nodes carry on.
 func (q *Queue) MayEnd(inCluster bool) bool { return q.EndsByItself() || inCluster && !q.Lasting() }
 
+// BindingCount returns the number of bindings to the queue.
+func (q *Queue) BindingCount() int { return q.incoming.Len() }
+
 // MayExpire reports whether the queue may expire, or may have expired, for being unused. A queue that was deleted right after its creation has no Config.
 func (q *Queue) MayExpire() bool {
 	return q.couldExpire || q.Config != nil && q.Config.ExpiresMs != queue.None

@@ -288,6 +288,7 @@ func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64,
 			return meta.Txn{}, nil
 		}
 		r := e.removalIn(c, v)
+		r.reserve(1 + q.BindingCount())
 		r.queue(q)
 		r.txn.Deadline, _ = ctx.Deadline()
 		return r.txn, nil

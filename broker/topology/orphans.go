@@ -151,9 +151,10 @@ func (e *Editor) sweepAfterCommit(ctx context.Context, revision int64) int64 {
 
 // parentsFirst returns txn with the ops first whose effect turns the remaining keys into orphans.
 func parentsFirst(txn meta.Txn) meta.Txn {
-	if len(txn.Ops) > 1 {
+	byWeight := func(a, b meta.Op) int { return cmp.Compare(weight(a.Key), weight(b.Key)) }
+	if !slices.IsSortedFunc(txn.Ops, byWeight) {
 		txn.Ops = slices.Clone(txn.Ops)
-		slices.SortStableFunc(txn.Ops, func(a, b meta.Op) int { return cmp.Compare(weight(a.Key), weight(b.Key)) })
+		slices.SortStableFunc(txn.Ops, byWeight)
 	}
 	return txn
 }

@@ -21,6 +21,11 @@ func (e *Editor) removalIn(c *Catalog, v *VHost) *removal {
 	return &removal{of: e, c: c, v: v, seen: map[string]bool{}, lost: map[string]int{}}
 }
 
+// reserve makes room for so many keys in a removal that is still empty.
+func (r *removal) reserve(keys int) {
+	r.seen, r.txn.Ops = make(map[string]bool, keys), make([]meta.Op, 0, keys)
+}
+
 func (r *removal) drop(key string, ephemeral bool) {
 	if !r.seen[key] {
 		r.seen[key] = true
