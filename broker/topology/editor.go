@@ -195,6 +195,9 @@ func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catal
 	if w.alone = errors.Is(err, errRetryAlone); w.alone {
 		err = e.inTurn(ctx, w)
 	}
+	if refusal, is := errors.AsType[*protocol.Error](err); is && Unavailable(refusal) && w.deletes && e.Others != nil {
+		refusal.Text = unavailableText + undecidedText + strings.TrimPrefix(refusal.Text, unavailableText) // in front: reply texts are cut short
+	}
 	return err
 }
 
@@ -203,6 +206,7 @@ type editing struct {
 	plan    func(*Catalog) (meta.Txn, error)
 	durable func(error)
 	alone   bool // its batch has failed
+	deletes bool // a plan that deletes something may have reached the store
 }
 
 // inTurn takes Editor.turn and plans until a plan is committed: in a batch, or alone after all batches have ended.
@@ -221,6 +225,7 @@ func (e *Editor) inTurn(ctx context.Context, w *editing) error {
 		if err == nil {
 			err = e.checkOldNodesCanRead(txn.Ops)
 		}
+		w.deletes = w.deletes || len(txn.Ops) > 0 && txn.Ops[0].Delete
 		switch doubted := e.doubts.first(txn.Guards); {
 		case err != nil:
 			return err
@@ -313,7 +318,10 @@ func unavailable(err error) error {
 	return &protocol.Error{Code: protocol.CodeResourceLocked, Text: unavailableText + err.Error()}
 }
 
-const unavailableText = "the metadata store cannot take changes: "
+const (
+	unavailableText = "the metadata store cannot take changes: "
+	undecidedText   = "the deletion may still take effect, repeat it until it succeeds: "
+)
 
 // Unavailable reports whether an error is due to an unavailable metadata store rather than to the request.
 func Unavailable(refusal *protocol.Error) bool {
