@@ -37,7 +37,8 @@ type deletion struct {
 func (g *Group) deleted(id queue.ID) {
 	g.following.Lock()
 	defer g.following.Unlock()
-	if c := g.hooks.Catalog(); c == nil || g.own(c, id) == nil || !g.leading && g.inboxes.gate == nil {
+	c := g.hooks.Catalog()
+	if c == nil || g.own(c, id) == nil || !g.leading && g.inboxes.gate == nil {
 		return
 	}
 	d := g.deletions[id]
@@ -55,7 +56,28 @@ func (g *Group) deleted(id queue.ID) {
 	})
 	if g.hooks.Fence != nil {
 		time.AfterFunc(deleteTime+fenceTime, func() { g.markOverdue(id, d) })
+		g.keepClosed(c, g.own(c, id))
 	}
+}
+
+// keepClosed has the leader follow up a deletion in the log. If a Declare that it proposed earlier comes in between, the queue is left
+// without room; otherwise the Configure finds no queue. The recorded revision tells restore that the queue has existed.
+func (g *Group) keepClosed(c *topology.Catalog, q *topology.Queue) {
+	if !g.reconciled {
+		return
+	}
+	var b queue.Batch
+	b.Add(&queue.Configure{Queue: queue.ID(q.ID), Config: withoutRoom(*q.Config)})
+	if g.mayConfigure(c) && q.Revision > g.set.Configured() {
+		g.addConfigured(c, &b)
+	}
+	g.proposeOwn(&b)
+}
+
+// withoutRoom returns a configuration by which a queue refuses every message.
+func withoutRoom(c queue.Config) queue.Config {
+	c.MaxLength, c.Overflow = 0, queue.RejectPublish
+	return c
 }
 
 // markOverdue has a queue refuse publishes, if the outcome of its deletion is still open.
@@ -79,7 +101,7 @@ func (g *Group) markOverdue(id queue.ID, d *deletion) {
 func (d *deletion) addRefusal(q *topology.Queue, b *queue.Batch) {
 	if d.overdue {
 		full := declare(q)
-		full.Config.MaxLength, full.Config.Overflow = 0, queue.RejectPublish
+		full.Config = withoutRoom(full.Config)
 		b.Add(full)
 	}
 }
@@ -107,7 +129,7 @@ func (g *Group) undelete(id queue.ID) {
 // seemsDeleted reports whether the machine lacks a queue, or has it refuse everything.
 func (g *Group) seemsDeleted(id queue.ID) bool {
 	config, known := g.set.Config(id)
-	return !known || config.MaxLength == 0 && config.Overflow == queue.RejectPublish
+	return !known || config == withoutRoom(config)
 }
 
 // forgetUndeleted drops the deletions of queues that an earlier leader has begun anew, such as those in a replayed log. They would hold
@@ -122,10 +144,24 @@ func (g *Group) restore(r io.Reader) error {
 	if err := g.set.Restore(r); err != nil {
 		return err
 	}
-	for _, id := range before {
+	for _, id := range append(before, g.declaredByLeaders()...) {
 		if g.seemsDeleted(id) {
 			g.deleted(id)
 		}
 	}
 	return nil
+}
+
+// declaredByLeaders returns the queues of the Catalog that a leader is known to have declared, except those that are meant to have no room.
+func (g *Group) declaredByLeaders() (ids []queue.ID) {
+	c := g.hooks.Catalog()
+	if c == nil {
+		return nil
+	}
+	for q := range c.Machines {
+		if q.Group == g.ID && q.Revision <= g.set.Configured() && *q.Config != withoutRoom(*q.Config) {
+			ids = append(ids, queue.ID(q.ID))
+		}
+	}
+	return ids
 }

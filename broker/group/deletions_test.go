@@ -24,7 +24,10 @@ type unfenced struct {
 
 func newUnfenced(t *testing.T, advance func(time.Duration), d topology.QueueDeclaration) *unfenced {
 	u := &unfenced{advance: advance, fences: make(chan func(), 10)}
-	u.world = newWorld(t, func(h *Hooks) { h.Fence = func(done func()) { u.fences <- done } })
+	u.world = newWorld(t, func(h *Hooks) {
+		h.Fence = func(done func()) { u.fences <- done }
+		h.CaughtUp = func(done func()) { go done() }
+	})
 	synctest.Wait() // it leads
 	u.onMachine(func(*queue.Set) { u.inboxes.Guard(openGate{}) })
 	u.editor.Listen(func(c topology.Change) { u.group.Follow(c.Queues) })
@@ -49,6 +52,32 @@ func (u *unfenced) lead(leading bool) {
 func (u *unfenced) fence() {
 	(<-u.fences)()
 	synctest.Wait()
+}
+
+// deleteAheadOfReopening lets the fence come while another deletion is in the log, but not yet applied.
+func (u *unfenced) deleteAheadOfReopening() {
+	u.onMachine(func(*queue.Set) {
+		u.propose(&queue.Delete{Queue: queue.ID(u.q.ID), Request: 1})
+		(<-u.fences)()
+	})
+	synctest.Wait()
+	u.said()
+}
+
+// replaceMember elects a member that knows only a snapshot of this one.
+func (u *unfenced) replaceMember() {
+	u.lead(false)
+	u.onMachine(func(s *queue.Set) {
+		var empty, snapshot bytes.Buffer
+		u.must(queue.NewSet(func(uint64, int64) {}).Snapshot(&empty))
+		u.must(s.Snapshot(&snapshot))
+		u.must(s.Restore(&empty))
+		u.group.following.Lock()
+		clear(u.group.deletions)
+		u.group.following.Unlock()
+		u.must(u.host.machine.Restore(&snapshot))
+	})
+	u.lead(true)
 }
 
 // answers checks what a publish is told at once.
@@ -81,6 +110,18 @@ func TestADeletedQueueConfirmsNothingBeforeTheFence(t *testing.T) {
 			u.lead(false)
 			u.onMachine(func(*queue.Set) { u.must(u.host.machine.Restore(&snapshot)) })
 			u.lead(true)
+			u.advance(overdue)
+		},
+		"deleted again just ahead of the reopening": func(u *unfenced) {
+			u.deleteAndWait(deleteTime)
+			u.deleteAheadOfReopening()
+			u.advance(deleteTime)
+		},
+		"first seen in a snapshot, absent": func(u *unfenced) { u.deleteAndWait(0); u.replaceMember(); u.advance(overdue) },
+		"first seen in a snapshot, full": func(u *unfenced) {
+			u.deleteAndWait(overdue)
+			<-u.fences
+			u.replaceMember()
 			u.advance(overdue)
 		},
 	} {
@@ -219,4 +260,36 @@ func TestAFenceDuringARemovalLeavesNoQueueFull(t *testing.T) {
 		u.fence()
 		u.answers(queue.Confirm)
 	})
+}
+
+// TestAQueueNewerThanASnapshotServesAtOnce: that the snapshot lacks it is no sign of a deletion.
+func TestAQueueNewerThanASnapshotServesAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := newUnfenced(t, func(span time.Duration) { time.Sleep(span) }, topology.QueueDeclaration{})
+		u.deleteAndWait(0)
+		u.lead(false)
+		u.q = u.declare("new")
+		u.replaceMember()
+		u.answers(queue.Confirm)
+	})
+}
+
+// TestAQueueThatIsClosedAgainKeepsWhatItTook between its reopening and the leader's answer to the second deletion.
+func TestAQueueThatIsClosedAgainKeepsWhatItTook(t *testing.T) {
+	for _, kind := range []string{"classic", "quorum", "stream"} {
+		synctest.Test(t, func(t *testing.T) {
+			arguments := protocol.Table{{Key: "x-queue-type", Value: kind}}.Raw()
+			u := newUnfenced(t, func(span time.Duration) { time.Sleep(span) }, topology.QueueDeclaration{Arguments: arguments})
+			u.onMachine(func(*queue.Set) {
+				u.propose(&queue.Delete{Queue: queue.ID(u.q.ID), Request: 1})
+				u.propose(declare(u.q))
+				u.publish(1, u.q.ID, "a")
+			})
+			time.Sleep(time.Minute)
+			u.fence()
+			if c := u.counts(u.q); c.Ready != 1 {
+				t.Errorf("%s: %+v", kind, c)
+			}
+		})
+	}
 }
