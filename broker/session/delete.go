@@ -40,9 +40,15 @@ func conditional(q *topology.Queue, m *protocol.QueueDelete) bool {
 	return q.Type != "stream" && (m.IfUnused || m.IfEmpty)
 }
 
-// verdictTime is how long the check of a condition stays valid in a cluster, counted from the request. One second later the group may
-// recreate the queue, and the check does not cover what the queue accepts then.
-const verdictTime = 5 * time.Second
+const (
+	// verdictTime is how long the machine's answer to a deletion stays valid in a cluster, counted from the request. One second later the
+	// group may recreate the queue, and the answer does not cover what the queue accepts then.
+	verdictTime = 5 * time.Second
+	// lateVerdict is the age at which the answer leaves an unconditional deletion too little of that time.
+	lateVerdict = 2 * time.Second
+	// manyBindings may take longer than that time to list. It must still be possible to delete their queue.
+	manyBindings = 100_000
+)
 
 // askDeletion has the machine remove a queue, and then removes the metadata.
 func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete) {
@@ -61,12 +67,30 @@ func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *pr
 			w.logger.Warn().Str("queue", q.Name).Str("vhost", q.VHost).Uint64("group", q.Group).Msg("a queue is deleted whose group has no leader: what is in it is not counted")
 			w.forgetQueue(o, s, q, m, 0, false, asked)
 		default:
+			if w.env.Replicated && !conditions && !w.torn && time.Since(asked) >= lateVerdict {
+				w.renewVerdict(o, s, q, m, uint32(e.Ready))
+				return
+			}
 			w.forgetQueue(o, s, q, m, uint32(e.Ready), true, asked)
 		}
 	})
 	w.propose(q.Group, &queue.Delete{
 		Queue: queue.ID(q.ID), Request: request, IfUnused: conditions && m.IfUnused, IfEmpty: conditions && m.IfEmpty,
 	})
+}
+
+// renewVerdict repeats an unconditional deletion whose answer came late. It spares a queue that has begun anew and is used again.
+func (w *writer) renewVerdict(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete, ready uint32) {
+	asked := time.Now()
+	request := w.request(func(e group.Event) {
+		if e.Outcome == queue.Done || e.Outcome == queue.NoQueue {
+			w.forgetQueue(o, s, q, m, ready, true, asked)
+			return
+		}
+		w.audit("queue.delete", q.Name, uint64(ready)) // these messages are gone
+		w.refuseDeletion(o, s, w.unavailable(q.Name))
+	})
+	w.propose(q.Group, &queue.Delete{Queue: queue.ID(q.ID), Request: request, IfUnused: true, IfEmpty: true})
 }
 
 // refuseDeletion cancels the reply's slot, fails the channel and resumes it so that it can close.
@@ -77,8 +101,9 @@ func (w *writer) refuseDeletion(o *writerChannel, s *slot, refusal *protocol.Err
 }
 
 // forgetQueue deletes a queue's metadata and replies in slot s. gone means that the machine has deleted the queue; otherwise the machine was unavailable.
+// An unconditional deletion that cannot keep to verdictTime goes ahead without it.
 func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete, ready uint32, gone bool, asked time.Time) {
-	passes := w.env.Replicated && conditional(q, m)
+	passes := w.env.Replicated && (conditional(q, m) || gone && time.Since(asked) < lateVerdict && q.BindingCount() < manyBindings)
 	if passes && time.Since(asked) >= verdictTime {
 		w.refuseDeletion(o, s, w.unavailable(q.Name))
 		return
@@ -100,9 +125,6 @@ func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *pr
 		})
 		w.box.order(func(w *writer) {
 			switch {
-			case err != nil && !gone:
-				w.refuseDeletion(o, s, w.unavailable(q.Name))
-				return
 			case err != nil:
 				w.refuseDeletion(o, s, asRefusal(err))
 				return

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,6 +80,101 @@ func TestAConditionThatNobodyChecksDeletesNothing(t *testing.T) {
 		p.send(1, &protocol.QueueDelete{Queue: "q", IfEmpty: true})
 		if e := want[*protocol.ChannelClose](p); n.ready("q") != 3 {
 			t.Errorf("%s, and %d messages", e.ReplyText, n.ready("q"))
+		}
+	})
+}
+
+// replicatedQueue returns a node of a cluster, and a connection that has declared q and published two messages to it.
+func replicatedQueue(t *testing.T, kind string) (*node, *piped) {
+	n := newSilentNode(t)
+	n.env.Replicated, n.editor.Others = true, &slowOthers{}
+	p := n.pipe(0)
+	p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true, Arguments: protocol.Table{{Key: "x-queue-type", Value: kind}}.Raw()})
+	want[*protocol.QueueDeclareOk](p)
+	p.flood(1, 2, 0)
+	synctest.Wait()
+	return n, p
+}
+
+// TestAStalledDeletionSparesAQueueThatHasBegunAnew, also if it has no condition.
+func TestAStalledDeletionSparesAQueueThatHasBegunAnew(t *testing.T) {
+	for _, kind := range []string{"classic", "quorum"} {
+		synctest.Test(t, func(t *testing.T) {
+			n, p := replicatedQueue(t, kind)
+			n.hold()
+			p.send(1, &protocol.QueueDelete{Queue: "q"})
+			synctest.Wait()
+			thaw := make(chan struct{})
+			n.env.Registry.Each(func(s *Session) { s.writer.box.order(func(*writer) { <-thaw }) })
+			synctest.Wait()
+			n.lift()
+			time.Sleep(8 * time.Second)
+			n.pipe(0).flood(1, 3, 0)
+			synctest.Wait()
+			close(thaw)
+			if e := want[*protocol.ChannelClose](p); e.ReplyCode != protocol.CodeNotFound || n.ready("q") != 3 {
+				t.Errorf("%s: %s, and %d messages", kind, e.ReplyText, n.ready("q"))
+			}
+		})
+	}
+}
+
+// TestASlowGroupDoesNotFailADeletion without conditions, whether it is slow once or every time.
+func TestASlowGroupDoesNotFailADeletion(t *testing.T) {
+	for _, slowAnswers := range []int{1, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			n, p := replicatedQueue(t, "classic")
+			n.hold()
+			p.send(1, &protocol.QueueDelete{Queue: "q"})
+			for range slowAnswers {
+				time.Sleep(8 * time.Second)
+				n.step()
+			}
+			n.lift()
+			if got := want[*protocol.QueueDeleteOk](p).MessageCount; got != 2 || n.editor.Catalog().VHost("/").Queue("q") != nil {
+				t.Errorf("%d slow answers: %d messages, or the queue stays", slowAnswers, got)
+			}
+		})
+	}
+}
+
+// TestADeletionThatTheStoreDoesNotAnswerIsNotCalledFailed, with or without a leader.
+func TestADeletionThatTheStoreDoesNotAnswerIsNotCalledFailed(t *testing.T) {
+	for _, leaderless := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			n, p := replicatedQueue(t, "classic")
+			n.refuses.Store(leaderless)
+			n.away.Store(true)
+			p.send(1, &protocol.QueueDelete{Queue: "q"})
+			if e := want[*protocol.ChannelClose](p); e.ReplyCode != protocol.CodeResourceLocked || !strings.Contains(e.ReplyText, "may still take effect") {
+				t.Errorf("leaderless %v: %s", leaderless, e.ReplyText)
+			}
+		})
+	}
+}
+
+// stuckOthers let a change wait until its time is over.
+type stuckOthers struct{ slowOthers }
+
+// Newest implements topology.Others.
+func (*stuckOthers) Newest(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// TestADeletionEndsBeforeItsQueueBeginsAnew: its time counts from the request to the group. Nothing was sent, so it has simply failed.
+func TestADeletionEndsBeforeItsQueueBeginsAnew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, p := replicatedQueue(t, "classic")
+		n.hold()
+		asked := time.Now()
+		p.send(1, &protocol.QueueDelete{Queue: "q"})
+		time.Sleep(1500 * time.Millisecond)
+		synctest.Wait()
+		n.editor.Others = &stuckOthers{}
+		n.lift()
+		if e := want[*protocol.ChannelClose](p); time.Since(asked) >= 6*time.Second || strings.Contains(e.ReplyText, "may still") {
+			t.Errorf("after %v: %s", time.Since(asked), e.ReplyText)
 		}
 	})
 }
