@@ -80,3 +80,26 @@ func TestAConsumerDoesNotStandInForTheFence(t *testing.T) {
 		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusNoContent)
 	})
 }
+
+// TestAQueueThatMayHaveEndedIsNotDeclaredWithoutALeader: the next leader would remove it. Other queues are declared.
+func TestAQueueThatMayHaveEndedIsNotDeclaredWithoutALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, ask := withHistory(t, func(span time.Duration) { time.Sleep(span) })
+		const expiring = `{"durable": true, "arguments": {"x-expires": 60000}}`
+		held := make(heldChanges)
+		s.brokers[0].editor.Others, s.brokers[1].editor.Others = held, held
+		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusCreated)
+		time.Sleep(71 * time.Second)
+		for i := range s.logs {
+			s.logs[i].elect(0)
+		}
+		time.Sleep(time.Minute)
+		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusServiceUnavailable)
+		ask(http.MethodPut, "queues/%2F/q", `{"durable": true}`, http.StatusNoContent)
+		for i := range s.logs {
+			s.logs[i].elect(3)
+		}
+		time.Sleep(10 * time.Second)
+		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusCreated)
+	})
+}

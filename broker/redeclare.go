@@ -16,7 +16,7 @@ const (
 )
 
 // redeclare notifies a queue that can end by itself that it was declared again, and reports whether that came too late: the queue has then
-// left the metadata and must be recreated. A queue whose group is unavailable counts as existing. Sessions have their own version, which is
+// left the metadata and must be recreated. In a cluster it fails if the group is unavailable. Sessions have their own version, which is
 // ordered after their connection's earlier commands.
 func (b *Broker) redeclare(ctx context.Context, q *topology.Queue) (ended bool, err error) {
 	if !q.MayEnd(b.config.Cluster != nil) {
@@ -28,6 +28,9 @@ func (b *Broker) redeclare(ctx context.Context, q *topology.Queue) (ended bool, 
 	consumed := false
 	for next := time.Tick(revisitPause); b.editor.Catalog().QueueByID(q.ID) != nil; {
 		c, known := b.askQueue(ctx, q)
+		if !known && ctx.Err() == nil && b.config.Cluster != nil && b.editor.Catalog().QueueByID(q.ID) != nil {
+			return false, topology.Unanswered(q.VHost, q.Name)
+		}
 		if !known && ctx.Err() == nil || known && !c.Absent && !c.Doomed {
 			return b.editor.Catalog().QueueByID(q.ID) == nil, nil
 		}

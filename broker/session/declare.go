@@ -233,7 +233,7 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 		return
 	}
 	r.redeclare(c, q, m, slot, func(n queue.Counts, ok bool) {
-		if !ok && !q.Lasting() { // it may be lost with its node; a durable one is declared even if unreachable
+		if !ok && (!q.Lasting() || r.env.Replicated && q.EndsByItself()) { // it may have ended; any other is declared even if unreachable
 			r.writer.box.order(func(w *writer) { w.refuseDeclare(c, slot, q.Name) })
 			return
 		}

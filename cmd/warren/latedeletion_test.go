@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -89,4 +90,26 @@ func (l *losing) freezeEtcdAmidDeletions() (names []string) {
 		names = append(names, <-failed)
 	}
 	return names
+}
+
+// TestNoDeclareOkForAnEndedQueueWithoutALeader: it has ended while etcd was frozen, and the group's next leader removes it.
+func TestNoDeclareOkForAnEndedQueueWithoutALeader(t *testing.T) {
+	l := startLosing(t)
+	home := l.nodes[1]
+	arguments := amqp.Table{"x-queue-type": "quorum", "x-quorum-initial-group-size": 1, "x-queue-leader-locator": "client-local", "x-expires": 3000}
+	declared(t, home.channel(), "ended", arguments)
+	must(t, l.front.cmd.Process.Signal(syscall.SIGSTOP))
+	defer func() { _ = l.front.cmd.Process.Signal(syscall.SIGCONT) }() // if the test fails
+	within(t, clusterPatience, "the removal fails", func() bool { return strings.Contains(home.stdout.String(), "a queue that ended is still") })
+	home.kill()
+	if _, err := l.nodes[0].channel().QueueDeclare("ended", true, false, false, false, arguments); !isTimeout(err, "ended") {
+		t.Errorf("the declaration hears %v", err)
+	}
+	must(t, l.front.cmd.Process.Signal(syscall.SIGCONT))
+	l.begin(1)
+	l.nodes[1].ready()
+	within(t, clusterPatience, "the queue is declared", func() bool {
+		_, err := l.nodes[0].channel().QueueDeclare("ended", true, false, false, false, arguments)
+		return err == nil
+	})
 }
