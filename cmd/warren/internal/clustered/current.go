@@ -139,8 +139,8 @@ func (c *current) run(ctx context.Context) {
 	every := time.NewTicker(askEvery)
 	defer every.Stop()
 	probed, unsure := sinceBoot(), sinceBoot()
-	c.runs.Go(func() { c.behind.serve(ctx, c.catchUp) })
-	c.runs.Go(func() { c.unfenced.serve(ctx, c.fence) })
+	c.runs.Go(func() { c.behind.serve(ctx, 0, c.catchUp) })
+	c.runs.Go(func() { c.unfenced.serve(ctx, fenceEvery, c.fence) })
 	for {
 		c.rights.Ask()
 		select {
@@ -200,6 +200,9 @@ func (c *current) stopAsking(ctx context.Context) {
 }
 
 func (c *current) catchUp(ctx context.Context) bool { return catchUpWith(ctx, c.node.metadata.Store) }
+
+// fenceEvery leaves room between fences. Each fails all transactions in flight, and each deletion that fails calls for another.
+const fenceEvery = time.Second
 
 // fence raises the fence as soon as etcd takes changes, and catches up with it. It returns false if ctx ends first.
 func (c *current) fence(ctx context.Context) bool {

@@ -3,6 +3,7 @@ package clustered
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // waiters are callbacks that share one request to etcd, which begins after they were added.
@@ -26,8 +27,9 @@ func (w *waiters) add(done func()) {
 	}
 }
 
-// serve makes the request once for all that wait, until ctx ends or the request returns false.
-func (w *waiters) serve(ctx context.Context, request func(context.Context) bool) {
+// serve makes the request once for all that wait, until ctx ends or the request returns false. After a request it pauses until the
+// clock shows a multiple of every, unless that is 0, so that the requests of all nodes come together.
+func (w *waiters) serve(ctx context.Context, every time.Duration, request func(context.Context) bool) {
 	for {
 		select {
 		case <-w.due:
@@ -43,6 +45,11 @@ func (w *waiters) serve(ctx context.Context, request func(context.Context) bool)
 		}
 		for _, done := range list {
 			done()
+		}
+		select {
+		case <-time.After(min(every, time.Until(time.Now().Truncate(every).Add(every)))):
+		case <-ctx.Done():
+			return
 		}
 	}
 }
