@@ -14,6 +14,9 @@ const (
 	partLeast = 4 << 10
 	// eventRoom exceeds the encoded size of most events, without their records.
 	eventRoom = 48
+	// pinnedMost is how many bytes of a received bundle a session may keep in memory besides its own records. The transport joins short
+	// messages up to the same size.
+	pinnedMost = 4 << 20
 )
 
 // bundle encodes an events message. Records that go to several consumers of a node, from a fanout or a stream, are in it only once.
@@ -47,6 +50,14 @@ func (b *bundle) lacks(e group.Event) bool {
 // takes reports whether another parcel may be added.
 func (b *bundle) takes(p group.Parcel) bool {
 	return b.shares && (b.bytes < bundleBytes || !slices.ContainsFunc(p.Events, b.lacks))
+}
+
+// size returns the length of the message. In a wide fanout of short messages, the records are the least of it.
+func (b *bundle) size() (n int) {
+	for _, part := range b.parts {
+		n += len(part)
+	}
+	return n
 }
 
 // add encodes a parcel without copying long records.
@@ -98,4 +109,11 @@ func (b *bundle) remember(data []byte) {
 		b.records = map[*byte]sentRecords{}
 	}
 	b.records[&data[0]] = sentRecords{b.events, len(data)}
+}
+
+// copyRecords detaches events from the memory of their bundle.
+func copyRecords(events []group.Event) {
+	for i := range events {
+		events[i].Data = slices.Clone(events[i].Data)
+	}
 }

@@ -89,7 +89,7 @@ func (h *host) flush(node uint64, b *bundle) {
 	switch {
 	case b.parts == nil:
 	case h.links.trySend(h.group, node, b.parts...):
-		h.countSent(node, b.bytes)
+		h.countSent(node, b.size())
 	default:
 		h.step(func(s *attach.Server) { s.Unsent(node, b.epoch) })
 	}

@@ -15,7 +15,7 @@ const (
 	outflowStep = outflowMax / 4 // after this many bytes it asks to be notified when they have been sent
 )
 
-// outflow is a group's delivery bytes that are queued for the connection to a node. Guarded by the host's lock.
+// outflow is the bytes of a group's events that are queued for the connection to a node. Guarded by the host's lock.
 type outflow struct {
 	bytes    int
 	unmarked int // the newest of these, for which no notification is requested yet
@@ -35,7 +35,7 @@ func (h *host) hasOutflowRoom(node uint64, to queue.SessionKey) bool {
 // countSent counts bytes that were queued for a node.
 func (h *host) countSent(node uint64, bytes int) {
 	lane, waits := h.links.Brokers.Lane.(peers.Queued)
-	if !waits || bytes == 0 {
+	if !waits {
 		return
 	}
 	h.mu.Lock()

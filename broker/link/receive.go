@@ -106,6 +106,9 @@ func (l *Links) events(from uint64, data []byte) error {
 	for _, p := range m.parcels {
 		replaceOutcome(p.Events, unreadable, queue.Unavailable)
 		bytes := bytesOf(p.Events)
+		if len(data)-bytes > pinnedMost {
+			copyRecords(p.Events)
+		}
 		w.receive(from, m.epoch, p.To, p.Events)
 		w.taken(p.To, bytes)
 	}
