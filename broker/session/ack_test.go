@@ -110,6 +110,36 @@ func TestWhoseAcknowledgementsGoAheadOfTheDisk(t *testing.T) {
 	}
 }
 
+// TestCommittedAcksNeverGoAheadOfTheDisk, however busy their consumer is.
+func TestCommittedAcksNeverGoAheadOfTheDisk(t *testing.T) {
+	for _, kind := range []string{"classic", "stream"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true, Arguments: protocol.AppendField(nil, "x-queue-type", kind)},
+				&protocol.BasicQos{PrefetchCount: 1}, &protocol.BasicConsume{Queue: "q"})
+			want[*protocol.QueueDeclareOk](p)
+			want[*protocol.BasicQosOk](p)
+			want[*protocol.BasicConsumeOk](p)
+			for i := range uint64(earlyFrom + 2) {
+				if i > 0 {
+					p.send(1, &protocol.BasicAck{DeliveryTag: i})
+				}
+				p.send(1, &protocol.BasicPublish{RoutingKey: []byte("q")})
+				p.write(protocol.AppendContent(nil, 1, nil, nil, 131072))
+				want[*protocol.BasicDeliver](p)
+				p.frame() // the header
+			}
+			p.send(1, &protocol.TxSelect{}, &protocol.BasicAck{DeliveryTag: earlyFrom + 2}, &protocol.TxCommit{})
+			want[*protocol.TxSelectOk](p)
+			want[*protocol.TxCommitOk](p)
+			if n.early.Load() {
+				t.Errorf("%s: a commit is answered without a sync", kind)
+			}
+		})
+	}
+}
+
 // TestAcksTakeEffectWhileTheClientReadsSlowly: the writer is blocked all the time. An ack that is an error waits for it, and so do later ones.
 func TestAcksTakeEffectWhileTheClientReadsSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
