@@ -138,3 +138,20 @@ func TestANodeWithoutBundlesGetsAMessageForEachSession(t *testing.T) {
 		}
 	})
 }
+
+// TestEverySessionOfABundleRenewsItsWindow, by the records that it shares too.
+func TestEverySessionOfABundleRenewsItsWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		ids, all := w.consumersOn(4, 2)
+		publisher := w.session(1, 200)
+		for n := range 2 {
+			var b queue.Batch
+			b.Publish(1, uint64(n+1), ids, &message.Message{Head: message.Head{Priority: message.NoPriority}, Body: make([]byte, 1<<20)})
+			publisher.propose(&b)
+			for _, s := range all {
+				s.until("the message", func() bool { return len(s.got) > n })
+			}
+		}
+	})
+}
