@@ -73,6 +73,7 @@ func (o *outgoing) send(x *Inboxes) {
 		}
 	}
 	x.post(o.sorted)
+	clear(o.sorted)
 	for _, p := range o.list {
 		clear(p.events)
 		delete(o.byTo, p.to)
