@@ -339,3 +339,23 @@ func TestNothingNewIsAnsweredThatOtherNodesMayLack(t *testing.T) {
 		}
 	})
 }
+
+// TestADeclarationHearsOfNoDeletion, although it fails with one that is ahead of it in the line.
+func TestADeclarationHearsOfNoDeletion(t *testing.T) {
+	inCluster(t, func(w *world, store *etcdLike) {
+		q, err := w.declareQueue("owned")
+		w.must(err)
+		store.away.Store(true)
+		go func() {
+			if err := w.DeleteQueues(ctx, "/", []uint64{q.ID}, nil); !strings.Contains(fmt.Sprint(err), undecidedText) {
+				t.Errorf("the deletion heard %v", err)
+			}
+		}()
+		store.pass(time.Second)
+		for word, clients := range atOnce(2*linePlaces, w.subscribe("x")) {
+			if !strings.Contains(word, unavailableText) || strings.Contains(word, undecidedText) {
+				t.Errorf("%d clients heard %s", clients, word)
+			}
+		}
+	})
+}

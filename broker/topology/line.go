@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 
 	"github.com/warrenmq/warren/protocol"
@@ -37,7 +38,7 @@ func (e *Editor) editInLine(ctx context.Context, durable func(error), plan func(
 	defer func() { <-e.line.places }()
 	err := e.edit(ctx, durable, plan)
 	if refusal, is := errors.AsType[*protocol.Error](err); is && Unavailable(refusal) && ctx.Err() == nil {
-		stop(err)
+		stop(&protocol.Error{Code: refusal.Code, Text: strings.Replace(refusal.Text, undecidedText, "", 1)}) // those who wait have sent nothing
 	}
 	return err
 }
