@@ -67,7 +67,7 @@ func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *pr
 			w.logger.Warn().Str("queue", q.Name).Str("vhost", q.VHost).Uint64("group", q.Group).Msg("a queue is deleted whose group has no leader: what is in it is not counted")
 			w.forgetQueue(o, s, q, m, 0, false, asked)
 		default:
-			if w.env.Replicated && !conditions && !w.torn && time.Since(asked) >= lateVerdict {
+			if w.env.Replicated && !w.env.old() && !conditions && !w.torn && time.Since(asked) >= lateVerdict {
 				w.renewVerdict(o, s, q, m, uint32(e.Ready))
 				return
 			}
@@ -79,12 +79,13 @@ func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *pr
 	})
 }
 
-// renewVerdict repeats an unconditional deletion whose answer came late. It spares a queue that has begun anew and is used again.
+// renewVerdict repeats an unconditional deletion whose answer came late. It spares a queue that has begun anew and is used again, unless
+// the group is so slow that this would happen every time. It is of no use with a leader of the first release, which begins it anew at once.
 func (w *writer) renewVerdict(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete, ready uint32) {
 	asked := time.Now()
 	request := w.request(func(e group.Event) {
-		if e.Outcome == queue.Done || e.Outcome == queue.NoQueue {
-			w.forgetQueue(o, s, q, m, ready, true, asked)
+		if e.Outcome == queue.Done || e.Outcome == queue.NoQueue || time.Since(asked) >= verdictTime {
+			w.forgetQueue(o, s, q, m, ready+uint32(e.Ready), true, asked)
 			return
 		}
 		w.audit("queue.delete", q.Name, uint64(ready)) // these messages are gone

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -96,18 +97,24 @@ func replicatedQueue(t *testing.T, kind string) (*node, *piped) {
 	return n, p
 }
 
+// stallDeletion has the machine delete q. The session hears of it once the result is closed.
+func stallDeletion(n *node, p *piped) chan struct{} {
+	n.hold()
+	p.send(1, &protocol.QueueDelete{Queue: "q"})
+	synctest.Wait()
+	thaw := make(chan struct{})
+	n.env.Registry.Each(func(s *Session) { s.writer.box.order(func(*writer) { <-thaw }) })
+	synctest.Wait()
+	n.lift()
+	return thaw
+}
+
 // TestAStalledDeletionSparesAQueueThatHasBegunAnew, also if it has no condition.
 func TestAStalledDeletionSparesAQueueThatHasBegunAnew(t *testing.T) {
 	for _, kind := range []string{"classic", "quorum"} {
 		synctest.Test(t, func(t *testing.T) {
 			n, p := replicatedQueue(t, kind)
-			n.hold()
-			p.send(1, &protocol.QueueDelete{Queue: "q"})
-			synctest.Wait()
-			thaw := make(chan struct{})
-			n.env.Registry.Each(func(s *Session) { s.writer.box.order(func(*writer) { <-thaw }) })
-			synctest.Wait()
-			n.lift()
+			thaw := stallDeletion(n, p)
 			time.Sleep(8 * time.Second)
 			n.pipe(0).flood(1, 3, 0)
 			synctest.Wait()
@@ -177,4 +184,27 @@ func TestADeletionEndsBeforeItsQueueBeginsAnew(t *testing.T) {
 			t.Errorf("after %v: %s", time.Since(asked), e.ReplyText)
 		}
 	})
+}
+
+// TestPublishersDoNotKeepTheQueueOfASlowGroup: it begins anew between any two requests, and at once under a leader of the first release.
+func TestPublishersDoNotKeepTheQueueOfASlowGroup(t *testing.T) {
+	for old, secondAnswer := range map[bool]time.Duration{true: 0, false: 8 * time.Second} {
+		t.Run(fmt.Sprint("old ", old), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n, p := replicatedQueue(t, "classic")
+				n.env.Old = func() bool { return old }
+				thaw := stallDeletion(n, p)
+				time.Sleep(8 * time.Second)
+				n.pipe(0).flood(1, 3, 0)
+				synctest.Wait()
+				n.hold()
+				close(thaw)
+				time.Sleep(secondAnswer)
+				n.lift()
+				if want[*protocol.QueueDeleteOk](p); n.editor.Catalog().VHost("/").Queue("q") != nil {
+					t.Error("the queue stays")
+				}
+			})
+		})
+	}
 }
