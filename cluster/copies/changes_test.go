@@ -101,3 +101,24 @@ func TestANodeThatGivesUpWaitsForAGroupThatMovesAway(t *testing.T) {
 		})
 	}
 }
+
+// TestANodeThatGivesUpDoesNotWaitForTheTargetOfAMove, which may be dead: the groups that it has given up lack a copy meanwhile.
+func TestANodeThatGivesUpDoesNotWaitForTheTargetOfAMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, pass := stuckNode(t)
+		n.free[1], n.free[2], n.free[3] = true, true, true
+		pass(4)
+		if n.pass(map[uint64]Place{1: three, 2: three, 3: {Members: []uint64{2, 3, 4}}}, 10); !n.copies.left {
+			t.Errorf("done was %q", n.done)
+		}
+	})
+}
+
+// TestTheErasOfTheStartAreNoNews: news would close the connections of early consumers.
+func TestTheErasOfTheStartAreNoNews(t *testing.T) {
+	places := map[uint64]Place{1: {Members: []uint64{2}, Era: 1}, 2: {Members: []uint64{2}, Era: 1}}
+	n := newNode(t, places)
+	places[2] = Place{Members: []uint64{2}, Era: 2}
+	n.arrange(places)
+	n.did("renewed 2")
+}

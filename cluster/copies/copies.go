@@ -77,6 +77,9 @@ type Copies struct {
 func New(node uint64, member Member, places map[uint64]Place) *Copies {
 	c := &Copies{Node: node, Member: member, damaged: map[uint64]error{}, asked: map[uint64]*releaseRequest{}, seen: map[uint64]uint64{}, healing: newHealing()}
 	c.layout.Store(newLayout(places))
+	for id, p := range places { // no session has known an earlier era
+		c.eras[id] = p.Era
+	}
 	return c
 }
 

@@ -222,7 +222,7 @@ func TestACopyThatIsLeavingOutlivesARestart(t *testing.T) {
 	n.did("open 1 []", "advance 4 to 1, keep: false, first: []")
 	n.gone = []uint64{1}
 	n.arrange(places)
-	n.did("renewed 4", "close 1", "drop 1")
+	n.did("close 1", "drop 1")
 }
 
 // TestAGroupIsBegunByItsFirstNodesThoughItIsToLeave, at a start or later; not if the node has had it, or it has arrived without.

@@ -52,7 +52,8 @@ const (
 // once the group would stay available without it, and dropped once the group relies on none of its data.
 // A copy that it has closed is either dropped or used again, however the members change meanwhile.
 func (c *Copies) heal(id uint64, l *Layout) error {
-	if _, begun := c.closed[id]; !begun && (!l.Holds(id, c.Node) || !l.replaceable(id, c.Node)) {
+	due := l.Holds(id, c.Node) || c.givesUp != nil && c.serves(id) // a node that gives up cannot wait for the target of a move
+	if _, begun := c.closed[id]; !begun && (!due || !l.replaceable(id, c.Node)) {
 		return nil
 	}
 	damage, served := c.Groups.Served()[id]
