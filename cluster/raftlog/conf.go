@@ -181,7 +181,7 @@ func (m *member) reachVoters() {
 
 // nextConfChange picks the next membership change, in this order: add a missing node as a learner; promote a learner that has caught up, or
 // remove an unwanted one; and, once all wanted nodes vote, remove an unwanted voter. A damaged leader leaves that to its successor.
-// Before that last step, the leader reads its own copy: the unwanted one may be the last that is intact.
+// Before that last step, the leader reads its own copy, unless a fresh one stays: the unwanted one may be the last that is intact.
 func (m *member) nextConfChange() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	conf := m.log.conf
 	for _, id := range m.wantVoters {
@@ -218,9 +218,14 @@ func (m *member) nextConfChange() (kind raftpb.ConfChangeType, node uint64, due 
 			m.handOver(m.serving(m.wantVoters))
 			return 0, 0, false
 		}
-		return raftpb.ConfChangeRemoveNode, id, m.mayBeOnlyCopy()
+		return raftpb.ConfChangeRemoveNode, id, m.freshCopyStays() || m.mayBeOnlyCopy()
 	}
 	return 0, 0, false
+}
+
+// freshCopyStays reports whether a group keeps three voters, one of which has just been sent its copy and reports no damage.
+func (m *member) freshCopyStays() bool {
+	return len(m.wantVoters) >= 3 && slices.ContainsFunc(m.wantVoters, func(id uint64) bool { return m.serves[id] && m.worker.ticks < m.sentUntil[id] })
 }
 
 // mayVote reports whether a learner can be promoted. It must have all membership changes: without the one that added it, it may consider

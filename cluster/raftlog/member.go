@@ -75,6 +75,7 @@ type member struct {
 	feeds         map[uint64]feed   // by node
 	excused       map[uint64]uint64 // by node: tick until which a released member may close
 	leaves        map[uint64]uint64 // by node: tick until which it counts as giving up its copy
+	sentUntil     map[uint64]uint64 // by node: tick until which the copy that it was sent counts as intact
 	searchedFor   map[uint64]uint64 // by node: tick at which this copy was found intact for its release
 	askedAt       map[uint64]uint64 // by node: the last index when it last asked for its release during a search
 	changed       bool              // since view was published
@@ -98,7 +99,7 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 	m := &member{
 		host: h, worker: w, group: group, logger: h.Logger.With().Uint64("group", group).Logger(),
 		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, nextBeat: map[uint64]uint64{}, feeds: map[uint64]feed{}, serves: map[uint64]bool{},
-		excused: map[uint64]uint64{}, leaves: map[uint64]uint64{}, searchedFor: map[uint64]uint64{}, askedAt: map[uint64]uint64{},
+		excused: map[uint64]uint64{}, leaves: map[uint64]uint64{}, searchedFor: map[uint64]uint64{}, askedAt: map[uint64]uint64{}, sentUntil: map[uint64]uint64{},
 		gone: make(chan struct{}),
 	}
 	s := entries.New(h.Store, group)

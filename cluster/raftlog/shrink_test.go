@@ -54,3 +54,20 @@ func TestShrinkingToThreeKeepsAnIntactCopy(t *testing.T) {
 		must(t, p.stage.end())
 	}
 }
+
+// TestAMoveReadsTheCopyOnce: while a second read waits for its turn, a dead voter would count towards the quorum.
+func TestAMoveReadsTheCopyOnce(t *testing.T) {
+	seeded(t, 1)
+	p, wish := ledByTheFirst(t), []uint64{1, 2, 4}
+	p.writeMany(2)
+	p.snapshotAll()
+	leader := p.stage.actors[1].member
+	leader.searching = true // and never ends
+	must(t, p.stage.add(4, nil).start())
+	must(t, p.each(wish, func(a *actor) error { return a.host.Reach(theGroup, wish) }))
+	must(t, p.run(20*electionTicks))
+	if !slices.Equal(leader.log.conf.Voters, wish) {
+		t.Errorf("want the voters %v:\n%s", wish, p.status())
+	}
+	must(t, p.stage.end())
+}

@@ -64,6 +64,9 @@ func (h *Host) stream(to uint64) {
 			m.logger.Warn().Err(err).Uint64("to", to).Msg("the group's snapshot could not be sent")
 		}
 		m.worker.call(func() {
+			if err == nil {
+				m.sentUntil[to] = m.worker.ticks + intactTicks
+			}
 			if !m.closed {
 				m.raft.ReportSnapshot(to, status)
 				m.worker.runRoundFor(m)
