@@ -174,6 +174,7 @@ func TestALostGroupGoesOn(t *testing.T) {
 	l.says("say so: --force", 65, "recover_group", "all")
 	l.says("n1 has a copy of group 1: see recover_group", 65, "give_up_group", "1", "--force")
 	l.says("not enough arguments", usage, "recover_group")
+	l.says("n2 is no running node with a copy of group 1", 65, "recover_group", "1", "n2", "--force")
 	l.says("group 6 goes on with what n1 has", 0, "recover_group", "all", "--force")
 	l.says("", 0, "recover_group", "all", "--force")
 	within(t, clusterPatience, "every group is led by n1", func() bool {

@@ -56,8 +56,11 @@ type Cluster struct {
 	SetMember func(ctx context.Context, group, node uint64, on bool) error
 	// Transfer permanently makes another member the leader of a group.
 	Transfer func(ctx context.Context, group, to uint64) error
-	// Renew starts a group's next era without the lost members: with the survivor's data, or empty if survivor is 0.
-	Renew func(ctx context.Context, group, survivor uint64, lost []uint64) error
+	// Renew starts a group's next era without the lost members: with the survivor's data, or empty if survivor is 0. It fails unless
+	// the group is still in era.
+	Renew func(ctx context.Context, group, era, survivor uint64, lost []uint64) error
+	// ReadCopy waits until this node has tried to enter an era of a group, and then searches its copy for damage, if that is open.
+	ReadCopy func(ctx context.Context, group, era uint64) error
 	// Rebalance transfers the groups led on this node to their preferred leaders, and returns how many.
 	Rebalance func() int
 	// RebalanceGroups does so for some groups only.

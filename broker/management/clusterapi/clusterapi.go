@@ -22,6 +22,7 @@ type API struct {
 	askCondition *cluster.Question[struct{}, condition]
 	askRebalance *cluster.Question[[]uint64, outcome]
 	askOperate   *cluster.Question[string, outcome]
+	askReadCopy  *cluster.Question[groupEra, copyState]
 	askingVoters singleflight.Group
 }
 
@@ -33,6 +34,7 @@ func New(self *cluster.Self) *API {
 	s.askCondition = cluster.NewQuestion(self, "condition", 0, s.conditionHere)
 	s.askOperate = cluster.NewQuestion(self, "operate", operateTime, s.operateHere)
 	s.askRebalance = cluster.NewQuestion(self, "rebalance", operateTime, s.rebalanceHere)
+	s.askReadCopy = cluster.NewQuestion(self, "read-copy", operateTime, s.readCopyHere)
 	return s
 }
 

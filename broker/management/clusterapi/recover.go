@@ -13,7 +13,6 @@ import (
 // loss describes a group that cannot elect a leader: what it has lost and what remains.
 type loss struct {
 	best  uint64   // the surviving node with the newest log; 0: no survivor has any data
-	last  uint64   // index of its newest entry
 	gone  []uint64 // the members that are down
 	words string   // their names
 }
@@ -44,7 +43,7 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 			living++
 		}
 		if b := g.members[l.best]; m.holds() && (b == nil || newerLog(&m.GroupMember, &b.GroupMember)) {
-			l.best, l.last = node, m.Last
+			l.best = node
 		}
 	}
 	l.words = strings.Join(named(names, l.gone), ", ")
@@ -61,8 +60,10 @@ func (g *groupView) mayVote(node uint64) bool {
 	return m.voter && (m.holds() || !m.answers && slices.Contains(g.wanted.Members, node))
 }
 
-func newerLog(a, b *cluster.GroupMember) bool {
-	return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.Last, b.Last)) > 0
+func newerLog(a, b *cluster.GroupMember) bool { return compareLogs(a, b) > 0 }
+
+func compareLogs(a, b *cluster.GroupMember) int {
+	return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.Last, b.Last))
 }
 
 // holds reports whether a member has any data of the group.
@@ -124,9 +125,8 @@ func (q *request) lostGroup() (g *groupView, l loss, done api.Object, err error)
 		return nil, l, nil, api.Missing(fmt.Sprintf("there is no group %s", q.Values["group"]))
 	}
 	names := s.Names()
-	kept := g.wanted.Kept // never cleared, so it may date from an earlier recovery
-	if m := g.members[kept]; m != nil && m.state != "down" && (g.leader == kept || g.leader == 0 && g.wanted.Alone == kept && len(m.Voters) < 2) {
-		return g, l, api.Object{"group": g.id, "kept": names(kept), "already": true}, nil // the recovery is complete or in progress
+	if q.recovering(g) {
+		return g, l, api.Object{"group": g.id, "kept": names(g.wanted.Kept), "already": true}, nil
 	}
 	if before[g.id].Era != g.wanted.Era { // the reports may be older than the era, and show nothing of it
 		return nil, l, nil, api.BadRequest(fmt.Sprintf("group %d has just begun anew: look again", g.id))
@@ -143,20 +143,25 @@ func (q *request) recoverGroup() (*api.Answer, error) {
 		return nil, err
 	case done != nil:
 		return api.OK(done)
-	}
-	names := q.Names()
-	kept := names(l.best)
-	switch {
+	case l.best == 0 && len(l.gone) == 0:
+		return nil, api.BadRequest(fmt.Sprintf("no node has an open copy of group %d: see warren doctor, and give_up_group", g.id))
 	case l.best == 0:
 		return nil, api.BadRequest(fmt.Sprintf("no running node has a copy of group %d, and %s is down: start it, or see give_up_group", g.id, l.words))
-	case !q.Asked("force"):
-		return nil, api.BadRequest(fmt.Sprintf("group %d would go on with what %s has, up to entry %d, and without %s: confirmed messages "+
-			"that only the others had are lost, also if these come back. If they are stopped and lost for good, say so: --force, or force=true", g.id, kept, l.last, l.words))
 	}
-	if err := q.Nodes.Renew(q.Context(), g.id, l.best, l.gone); err != nil {
+	survivor, err := q.survivor(g, l.best)
+	if err != nil {
 		return nil, api.Wrong(err)
 	}
-	return api.OK(api.Object{"group": g.id, "kept": kept, "last": l.last, "lost": named(names, l.gone), "already": false})
+	names := q.Names()
+	kept, last := names(survivor), g.members[survivor].Last
+	if !q.Asked("force") {
+		return nil, api.BadRequest(fmt.Sprintf("group %d would go on with what %s has, up to entry %d, and without %s: confirmed messages "+
+			"that only the others had are lost, also if these come back. If they are stopped and lost for good, say so: --force, or force=true", g.id, kept, last, l.words))
+	}
+	if err := q.Nodes.Renew(q.Context(), g.id, g.wanted.Era, survivor, l.gone); err != nil {
+		return nil, api.Wrong(err)
+	}
+	return api.OK(api.Object{"group": g.id, "kept": kept, "last": last, "lost": named(names, l.gone), "already": false})
 }
 
 // giveUpGroup restarts a group that has no surviving copy as an empty group.
@@ -174,7 +179,7 @@ func (q *request) giveUpGroup() (*api.Answer, error) {
 		return nil, api.BadRequest(fmt.Sprintf("group %d would begin anew with nothing, and without %s: all messages in its queues are lost, also if "+
 			"these nodes come back. If they are stopped and lost for good, say so: --force, or force=true", g.id, cmp.Or(l.words, "what it had")))
 	}
-	if err := q.Nodes.Renew(q.Context(), g.id, 0, l.gone); err != nil {
+	if err := q.Nodes.Renew(q.Context(), g.id, g.wanted.Era, 0, l.gone); err != nil {
 		return nil, api.Wrong(err)
 	}
 	return api.OK(api.Object{"group": g.id, "lost": named(names, l.gone)})

@@ -23,6 +23,7 @@ type scene struct {
 	down, mute, drained []uint64
 	wish                cluster.GroupWish
 	said                map[uint64]cluster.GroupMember
+	found               map[uint64]error // by node: damage that only a read of its copy finds, or a timeout
 	queueType           string
 }
 
@@ -49,10 +50,18 @@ func (c scene) request(t *testing.T) *request {
 	})
 	apis := map[uint64]*API{}
 	for _, id := range c.nodes {
-		apis[id] = New(cluster.NewSelf(cluster.Broker{Editor: editor, Nodes: &cluster.Cluster{
+		damage := map[uint64]error{}
+		apis[id] = New(cluster.NewSelf(cluster.Broker{Editor: editor, Damage: func() map[uint64]error { return damage }, Nodes: &cluster.Cluster{
 			Self: id, Nodes: func() []cluster.Node { return nodes },
 			Wanted: func() map[uint64]cluster.GroupWish { return map[uint64]cluster.GroupWish{7: c.wish} },
 			Forget: func(context.Context, uint64) error { return nil },
+			ReadCopy: func(_ context.Context, group, _ uint64) error {
+				if err := c.found[id]; err == nil || errors.Is(err, context.DeadlineExceeded) {
+					return err
+				}
+				damage[group] = c.found[id]
+				return nil
+			},
 			Groups: func() []cluster.GroupMember {
 				if m, open := c.said[id]; open {
 					m.Group = 7

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 )
 
 var recoverCommands = []*command{
-	{name: "recover_group", group: clusterGroup, args: "< <group> | all > [--force]", least: 1, most: 1, tools: queues,
-		help: "Lets a group that has lost its majority for good continue from the newest surviving copy",
+	{name: "recover_group", group: clusterGroup, args: "< <group> | all > [<node>] [--force]", least: 1, most: 2, tools: queues,
+		help: "Lets a group that has lost its majority for good continue from the newest surviving copy, or that of a node",
 		banner: func(c *call) string {
 			return fmt.Sprintf("Recovering %s. Confirmed messages that only lost members had are lost ...", c.ofGroups())
 		}, run: recoverGroups},
@@ -52,10 +53,11 @@ func (r *recovered) line() string {
 
 // renew asks the broker to recover or give up one group.
 func (c *call) renew(group, how string, said *recovered) error {
-	path := api("warren", "groups", group, how)
+	query := url.Values{"keep": c.args[1:]}
 	if c.has("force") {
-		path += "?force=true"
+		query.Set("force", "true")
 	}
+	path := strings.TrimSuffix(api("warren", "groups", group, how)+"?"+query.Encode(), "?")
 	return asData(c.client.do(http.MethodPost, path, nil, said))
 }
 

@@ -1,0 +1,56 @@
+package clusterapi
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+// TestNoIntactCopyIsDroppedUnasked for a damaged one. Node 1 has 10 entries.
+func TestNoIntactCopyIsDroppedUnasked(t *testing.T) {
+	all, first := []uint64{1, 2, 3, 4, 5}, map[uint64]error{1: oplog.ErrDamaged}
+	for name, c := range map[string]struct {
+		last        uint64 // of node 2
+		found       map[uint64]error
+		query, want string
+	}{
+		"both are intact":     {11, nil, "", "what n2 has, up to entry 11"},
+		"one as new":          {10, first, "", "what n2 has"},
+		"an older one":        {9, first, "force=true", "n2, up to entry 9, is intact but older"},
+		"the older is named":  {9, first, "keep=n2", "what n2 has, up to entry 9"},
+		"the newer is named":  {9, first, "keep=n1", "what n1 has"},
+		"a lost one is named": {9, first, "keep=n3&force=true", "n3 is no running node"},
+		"both are damaged":    {11, map[uint64]error{1: oplog.ErrDamaged, 2: oplog.ErrDamaged}, "", "what n2 has"},
+		"a disk is full":      {9, map[uint64]error{1: oplog.ErrOutdated}, "", "what n1 has"},
+		"a read takes long":   {11, map[uint64]error{2: context.DeadlineExceeded}, "force=true", "in time"},
+	} {
+		said := map[uint64]cluster.GroupMember{1: {Term: 5, Voters: all, Last: 10}, 2: {Term: 5, Voters: all, Last: c.last}}
+		q := scene{nodes: all, down: all[2:], wish: cluster.GroupWish{Members: all}, said: said, found: c.found}.request(t)
+		q.HTTP.URL.RawQuery = c.query
+		if said := refusal(q.recoverGroup()); !strings.Contains(said, c.want) {
+			t.Errorf("%s: %q", name, said)
+		}
+	}
+}
+
+// TestAKeptCopyThatCannotBeOpenedIsGivenUp, and no other.
+func TestAKeptCopyThatCannotBeOpenedIsGivenUp(t *testing.T) {
+	damaged := map[uint64]error{2: oplog.ErrDamaged}
+	for name, c := range map[string]struct {
+		scene
+		want string
+	}{
+		"closed by damage":     {scene{found: damaged}, "would begin anew"},
+		"closed without":       {scene{}, "goes on with what n2 has"},
+		"open, though damaged": {scene{found: damaged, said: map[uint64]cluster.GroupMember{2: {}}}, "goes on with what n2 has"},
+		"no answer":            {scene{found: damaged, mute: []uint64{2}}, "goes on with what n2 has"},
+	} {
+		c.wish = cluster.GroupWish{Members: []uint64{2}, Alone: 2, Era: 1, Kept: 2}
+		if said := refusal(c.request(t).giveUpGroup()); !strings.Contains(said, c.want) {
+			t.Errorf("%s: %q", name, said)
+		}
+	}
+}
