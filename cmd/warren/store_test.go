@@ -315,7 +315,7 @@ func damageEntry(t *testing.T, dir, text string) (damaged uint64) {
 		t.Fatal(err)
 	}
 	found := 0
-	for group := uint64(1); group <= 6; group++ {
+	for group := uint64(1); group <= 15; group++ {
 		log := entries.New(s, group).Current()
 		last, _, _, err := log.Last()
 		if err != nil {
