@@ -126,6 +126,9 @@ func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *pr
 		})
 		w.box.order(func(w *writer) {
 			switch {
+			case err != nil && !gone && !topology.Undecided(asRefusal(err)):
+				w.refuseDeletion(o, s, w.unavailable(q.Name))
+				return
 			case err != nil:
 				w.refuseDeletion(o, s, asRefusal(err))
 				return

@@ -208,3 +208,16 @@ func TestPublishersDoNotKeepTheQueueOfASlowGroup(t *testing.T) {
 		})
 	}
 }
+
+// TestALeaderlessDeletionThatWasNotSentTimesOut like any other request to the queue.
+func TestALeaderlessDeletionThatWasNotSentTimesOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, p := replicatedQueue(t, "classic")
+		n.refuses.Store(true)
+		n.editor.Others = &stuckOthers{}
+		p.send(1, &protocol.QueueDelete{Queue: "q"})
+		if e := want[*protocol.ChannelClose](p); e.ReplyCode != protocol.CodeNotFound || !strings.HasSuffix(e.ReplyText, "due to timeout") {
+			t.Error(e.ReplyText)
+		}
+	})
+}

@@ -328,6 +328,11 @@ func Unavailable(refusal *protocol.Error) bool {
 	return refusal.Code == protocol.CodeResourceLocked && strings.HasPrefix(refusal.Text, unavailableText)
 }
 
+// Undecided reports whether a refusal says that a deletion may still take effect.
+func Undecided(refusal *protocol.Error) bool {
+	return strings.HasPrefix(refusal.Text, unavailableText+undecidedText)
+}
+
 // Unanswered is the error for an existing queue whose group has no leader. As in RabbitMQ, it has the code of a missing queue.
 func Unanswered(vhost, name string) *protocol.Error {
 	return protocol.NotFound(unansweredText+"%s due to timeout", check.QueueName(vhost, name))
