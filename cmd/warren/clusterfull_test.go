@@ -31,6 +31,11 @@ func startSmallThird(t *testing.T) *trio {
 		}
 	})
 	c.start()
+	t.Cleanup(func() {
+		for i := 0; t.Failed() && i < len(c.nodes); i++ {
+			t.Logf("n%d:\n%s", i+1, c.nodes[i].stdout.String())
+		}
+	})
 	return c
 }
 
