@@ -60,7 +60,7 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 		}
 	case raftpb.MsgApp:
 		m.hearReplicated(message)
-		return m.hasMemoryFor(message) && m.hasRoomFor(message)
+		return m.admitsAppend(message)
 	case raftpb.MsgAppResp:
 		if message.GetReject() && message.GetRejectHint() == 0 {
 			return m.maySendSnapshot(from)
@@ -89,6 +89,15 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 		}
 	}
 	return true
+}
+
+// admitsAppend drops the entries of an append if the member cannot keep them. For a while it then answers only to report a gap, which
+// makes the leader probe. An answer to a probe would bring a whole window of entries from the leader's disk, at each heartbeat.
+func (m *member) admitsAppend(message *raftpb.Message) bool {
+	if !m.hasMemoryFor(message) || !m.hasRoomFor(message) {
+		message.Entries, m.pausedUntil = nil, m.worker.ticks+intakeTicks
+	}
+	return len(message.GetEntries()) > 0 || message.GetIndex() > m.log.last || m.worker.ticks >= m.pausedUntil
 }
 
 // answersEarlierTerm reports whether an append response only tells a term that is known here. Members answer so to messages of an earlier

@@ -3,21 +3,22 @@ package raftlog
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// farBehind returns a group whose third member has missed so much, and has just come back.
-func farBehind(t *testing.T, mebibytes uint64) *play {
+// behindBy returns a group whose third member has missed so many bytes, in entries of one size, and has just come back.
+func behindBy(t *testing.T, bytes, size int) *play {
 	p := ledOnRealFiles(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
-	s, leader := p.stage, p.stage.actors[1]
+	s := p.stage
 	for _, a := range s.actors {
 		a.machine.over() // it need not keep copies
 	}
 	p.cut([]uint64{3}, true)
 	must(t, s.lost(3))
-	for seq := range mebibytes {
-		must(t, leader.propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: seq + 1}, Data: make([]byte, 1<<20)}))
+	for range bytes / size {
+		p.write(1, size)
 		must(t, p.run(1))
 	}
 	p.cut([]uint64{3}, false)
@@ -26,7 +27,7 @@ func farBehind(t *testing.T, mebibytes uint64) *play {
 
 // TestCatchingUpLeavesRoomForOthers: however many answers of a member that lags wait, a round reads little for it.
 func TestCatchingUpLeavesRoomForOthers(t *testing.T) {
-	p := farBehind(t, 72)
+	p := behindBy(t, 72<<20, 1<<20)
 	s, leader := p.stage, p.stage.actors[1]
 	for len(appends(s.link(1, 3).messages)) < 20 {
 		must(t, errors.Join(leader.tick(), s.carry(1, 2, 1<<20), s.carry(2, 1, 1<<20), s.carry(1, 3, 1<<20), s.carry(3, 1, 1<<20)))
@@ -49,7 +50,7 @@ func TestCatchingUpLeavesRoomForOthers(t *testing.T) {
 
 // TestNoRoundReadsAWholeWindow, not even at the member's first response, or with proposals. It still catches up without further heartbeats.
 func TestNoRoundReadsAWholeWindow(t *testing.T) {
-	p := farBehind(t, 16)
+	p := behindBy(t, 16<<20, 1<<20)
 	s, leader := p.stage, p.stage.actors[1]
 	missed, log := leader.member.log.last, leader.member.log
 	for range heartbeatTicks {
@@ -75,4 +76,28 @@ func TestNoRoundReadsAWholeWindow(t *testing.T) {
 		}
 	}
 	must(t, errors.Join(p.run(2), s.end()))
+}
+
+// TestAMemberThatTakesNothingCostsLittle: its leader does not read the same entries from the disk for every heartbeat.
+func TestAMemberThatTakesNothingCostsLittle(t *testing.T) {
+	const seconds, second = 4, int(time.Second / tickEvery)
+	for name, size := range map[string]int{"small entries": 100 << 10, "large entries": 1 << 20} {
+		t.Run(name, func(t *testing.T) {
+			p := behindBy(t, 24<<20, size)
+			log, full := p.stage.actors[1].member.log, p.stage.actors[3]
+			full.space.free.Store(0)
+			for range seconds * second {
+				p.write(1, 1)
+				must(t, p.run(1))
+			}
+			if log.read > seconds*3*readMax {
+				t.Errorf("%d MiB are read in %d s", log.read>>20, seconds)
+			}
+			full.space.free.Store(1 << 40)
+			if must(t, p.run(second+2*heartbeatTicks)); full.member.log.last != log.last {
+				t.Errorf("it has not caught up:\n%s", p.status())
+			}
+			must(t, p.stage.end())
+		})
+	}
 }

@@ -219,6 +219,9 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if hi > l.last+1 {
 		return nil, raft.ErrUnavailable
 	}
+	if list := l.reread.repeated(lo, hi, maxSize); list != nil {
+		return list, nil
+	}
 	if e := l.reread.oversize(lo, hi, maxSize); e != nil {
 		if hi = e.GetIndex(); lo == hi {
 			return []*raftpb.Entry{e}, nil
@@ -244,7 +247,7 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 			return nil, l.readError(lo+uint64(len(list)), err)
 		}
 		if lo+uint64(len(list)) < min(hi, first) {
-			return list, nil
+			return l.noteFull(list, maxSize), nil
 		}
 		lo = first
 	}

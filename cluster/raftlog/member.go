@@ -69,6 +69,7 @@ type member struct {
 	searching     bool              // searchCopy runs
 	intactUntil   uint64            // tick: see intactTicks
 	fullUntil     uint64            // tick until which entries are dropped for lack of disk space; 0: none were
+	pausedUntil   uint64            // tick until which probes are ignored, because entries were dropped
 	heard         map[uint64]uint64 // by node: tick of its last message
 	serves        map[uint64]bool   // by node: its heartbeat response showed it as ready, see worker.starting
 	nextBeat      map[uint64]uint64 // by node: tick from which its next heartbeat response is passed to raft

@@ -27,7 +27,7 @@ func TestALargeEntryIsReadOnceWhileItTravels(t *testing.T) {
 	b.jam(false)
 	must(t, b.run(2*electionTicks))
 	b.allApplied("with free links")
-	if leader.member.log.reread.entry != nil {
+	if held := leader.member.log.reread; held.entry != nil || held.full != nil {
 		t.Error("it stays in memory")
 	}
 	must(t, b.stage.end())
