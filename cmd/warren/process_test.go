@@ -302,7 +302,7 @@ func publish(t *testing.T, ch *amqp.Channel, queue string, bodies ...string) {
 	for _, body := range bodies {
 		c, err := ch.PublishWithDeferredConfirm("", queue, true, false, amqp.Publishing{Body: []byte(body), DeliveryMode: amqp.Persistent})
 		if err != nil || !c.Wait() {
-			t.Fatalf("%s is not confirmed: %v", body, err)
+			t.Fatalf("%.40q is not confirmed: %v", body, err)
 		}
 	}
 }
