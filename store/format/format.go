@@ -39,6 +39,7 @@ const (
 	//   - nodes that expire each other's leases in etcd
 	//   - timers that leave out a jump of the clock at the next start
 	//   - priorities of policies with a fraction
+	//   - bundles, in which a record travels to a node once for all its consumers there
 	V3 Version = 3
 	// Newest is the highest format that this program knows.
 	Newest = V3
