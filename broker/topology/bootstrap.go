@@ -40,7 +40,7 @@ func putOwnExchange(vhost, name string) meta.Op {
 }
 
 // Bootstrap creates the first vhost and user, and the user's permissions, on a broker that has neither vhosts nor users. It is atomic: a
-// broker killed during its first start is empty at its second.
+// broker killed during its first start is empty at its second. Newcomers come last, since etcd may not take them all at once.
 func (e *Editor) Bootstrap(ctx context.Context, d Defaults) error {
 	brought, records, err := e.newcomers(d.VHost)
 	if err != nil {
@@ -58,19 +58,27 @@ func (e *Editor) Bootstrap(ctx context.Context, d Defaults) error {
 		txn := e.createVHost(c, d.VHost, &VHostRecord{Description: "Default virtual host", Keys: keys})
 		txn.Ops = append(txn.Ops, put(key(sectionGlobal, ClusterID), RandomName("rabbitmq-cluster-id-"), false),
 			put(key(sectionGlobal, "cluster_tags"), []string{}, false))
+		if err := d.addUser(&txn); err != nil {
+			return meta.Txn{}, err
+		}
 		addNewcomers(&txn, c, d.VHost, brought, records)
-		if d.User == "" {
-			return txn, nil
-		}
-		for _, text := range []string{d.Configure, d.Write, d.Read} {
-			if _, err := pattern.Compile(text); err != nil {
-				return meta.Txn{}, &pattern.Error{Pattern: text, Err: err}
-			}
-		}
-		k := key(sectionUser, d.User)
-		txn.Guards = append(txn.Guards, meta.Guard{Key: k})
-		txn.Ops = append(txn.Ops, put(k, &d.Record, false),
-			put(key(sectionPermission, d.VHost, d.User), &permissionRecord{d.Configure, d.Write, d.Read}, false))
 		return txn, nil
 	})
+}
+
+// addUser adds the first user, if there is one, and its permissions to a transaction.
+func (d *Defaults) addUser(txn *meta.Txn) error {
+	if d.User == "" {
+		return nil
+	}
+	for _, text := range []string{d.Configure, d.Write, d.Read} {
+		if _, err := pattern.Compile(text); err != nil {
+			return &pattern.Error{Pattern: text, Err: err}
+		}
+	}
+	k := key(sectionUser, d.User)
+	txn.Guards = append(txn.Guards, meta.Guard{Key: k})
+	txn.Ops = append(txn.Ops, put(k, &d.Record, false),
+		put(key(sectionPermission, d.VHost, d.User), &permissionRecord{d.Configure, d.Write, d.Read}, false))
+	return nil
 }

@@ -38,17 +38,19 @@ func (e *Editor) newcomers(vhost string) (list []Newcomer, records map[string]*U
 // addNewcomers adds the default users and their permissions to the transaction that creates a vhost.
 func addNewcomers(txn *meta.Txn, c *Catalog, vhost string, list []Newcomer, records map[string]*UserRecord) {
 	for _, n := range list {
-		k := key(sectionUser, n.Name)
+		k, permission := key(sectionUser, n.Name), key(sectionPermission, vhost, n.Name)
 		u, record := c.User(n.Name), records[n.Name]
 		switch {
 		case u != nil:
-			txn.Guards = append(txn.Guards, u.guard())
+			guard := u.guard()
+			guard.For = permission
+			txn.Guards = append(txn.Guards, guard)
 		case record != nil:
 			txn.Guards = append(txn.Guards, meta.Guard{Key: k})
 			txn.Ops = append(txn.Ops, put(k, record, false))
 		default: // deleted a moment ago
 			continue
 		}
-		txn.Ops = append(txn.Ops, put(key(sectionPermission, vhost, n.Name), &permissionRecord{n.Configure, n.Write, n.Read}, false))
+		txn.Ops = append(txn.Ops, put(permission, &permissionRecord{n.Configure, n.Write, n.Read}, false))
 	}
 }

@@ -151,7 +151,7 @@ func (e *Editor) sweepAfterCommit(ctx context.Context, revision int64) int64 {
 
 // parentsFirst returns txn with the ops first whose effect turns the remaining keys into orphans.
 func parentsFirst(txn meta.Txn) meta.Txn {
-	byWeight := func(a, b meta.Op) int { return cmp.Compare(weight(a.Key), weight(b.Key)) }
+	byWeight := func(a, b meta.Op) int { return cmp.Compare(weight(&a), weight(&b)) }
 	if !slices.IsSortedFunc(txn.Ops, byWeight) {
 		txn.Ops = slices.Clone(txn.Ops)
 		slices.SortStableFunc(txn.Ops, byWeight)
@@ -159,12 +159,12 @@ func parentsFirst(txn meta.Txn) meta.Txn {
 	return txn
 }
 
-// weight is the sort key of parentsFirst: lower for parents.
-func weight(key string) int {
-	switch section, _, _ := strings.Cut(key, "/"); section {
-	case sectionVHost, sectionUser:
+// weight is the sort key of parentsFirst: lower for parents. The default users of a new vhost may be many, and stay behind its exchanges.
+func weight(op *meta.Op) int {
+	switch section, _, _ := strings.Cut(op.Key, "/"); {
+	case section == sectionVHost, section == sectionUser && op.Delete:
 		return 0
-	case sectionExchange, sectionQueue:
+	case section == sectionExchange, section == sectionQueue:
 		return 1
 	}
 	return 2

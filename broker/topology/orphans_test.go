@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -332,4 +333,21 @@ func names(c *Catalog) string {
 		return true
 	})
 	return b.String()
+}
+
+// TestAFirstStartThatEndsAmongTheDefaultUsers leaves a vhost that works, and its administrator.
+func TestAFirstStartThatEndsAmongTheDefaultUsers(t *testing.T) {
+	e := open(t, &halves{meta.NewMemory(nil, 0), 127}, func(o *Options) {
+		for i := range 150 {
+			o.Newcomers = append(o.Newcomers, Newcomer{
+				Name: fmt.Sprint(i), VHosts: pattern.Stored(".*"), Record: func() (UserRecord, error) { return UserRecord{}, nil },
+			})
+		}
+	})
+	if err := e.Bootstrap(ctx, Defaults{VHost: "v", User: "u"}); err == nil {
+		t.Fatal("it has not ended halfway")
+	}
+	if v := e.Catalog().VHost("v"); v.ExchangeCount() != 7 || v.Permission("u") == nil {
+		t.Errorf("%d exchanges, and the permissions %v", v.ExchangeCount(), v.Permission("u"))
+	}
 }

@@ -1,6 +1,8 @@
 package etcdmeta
 
 import (
+	"cmp"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/warrenmq/warren/store/meta"
@@ -13,7 +15,7 @@ type part struct {
 }
 
 // divide splits a transaction that is too large into parts, in the order of its ops. The first part decides. Every part carries the guards
-// of the keys that the transaction does not write, and those of the keys that the part writes. A failure between two parts leaves the rest
+// of the keys that the transaction does not write, and those of or For the keys that the part writes. A failure between two parts leaves the rest
 // undone; the caller of such a transaction must define what that means, as topology.Editor does.
 func (s *Store) divide(guards []meta.Guard, ops []meta.Op) []part {
 	octets := guardsSize(guards)
@@ -25,7 +27,7 @@ func (s *Store) divide(guards []meta.Guard, ops []meta.Op) []part {
 	}
 	place := make(map[string]int, len(guards)) // index of the op that writes a guarded key; -1: none does
 	for _, g := range guards {
-		place[g.Key] = -1
+		place[cmp.Or(g.For, g.Key)] = -1
 	}
 	for i := range ops {
 		if _, guarded := place[ops[i].Key]; guarded {
@@ -35,7 +37,7 @@ func (s *Store) divide(guards []meta.Guard, ops []meta.Op) []part {
 	own := make(map[int][]meta.Guard, len(guards)) // by the index of the op that they guard
 	var whole []meta.Guard
 	for _, g := range guards {
-		if i := place[g.Key]; i >= 0 {
+		if i := place[cmp.Or(g.For, g.Key)]; i >= 0 {
 			own[i] = append(own[i], g)
 		} else {
 			whole = append(whole, g)

@@ -160,3 +160,23 @@ func TestTheDoctorSeesThatEtcdIsFull(t *testing.T) {
 		t.Errorf("warned before: %v; at the end: %s", warned, said)
 	}
 }
+
+// TestMoreDefaultUsersThanEtcdTakesAtATime get their permissions in the first vhost, and in one that is made when they exist.
+func TestMoreDefaultUsersThanEtcdTakesAtATime(t *testing.T) {
+	const many = 150
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 1)}
+	c.hold(1)
+	conf := ""
+	for i := range many {
+		conf += fmt.Sprintf("default_users.brought%d.tags = management\n", i)
+	}
+	c.flags = []string{"--etcd-endpoints", usualEtcd(t), "--config", write(t, c.dir, "users.conf", conf)}
+	c.begin(0)
+	c.nodes[0].ready()
+	c.must(0, "add_vhost second")
+	for _, vhost := range []string{"/", "second"} {
+		if got := strings.Count(c.must(0, "list_permissions -p "+vhost), "brought"); got != many {
+			t.Errorf("%d users have permissions in %s", got, vhost)
+		}
+	}
+}

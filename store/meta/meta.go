@@ -49,6 +49,8 @@ type Guard struct {
 	// Below, unless it is "", also requires that no pair with this key prefix was written after the revision Read.
 	Below string
 	Read  int64
+	// For, unless it is "", is the only key of the transaction that needs the guard. That lets a store split one with many guards.
+	For string
 }
 
 // Txn is applied atomically.
