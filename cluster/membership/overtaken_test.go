@@ -30,3 +30,19 @@ func TestAChangeOfANodeFailsIfAnotherOvertakesIt(t *testing.T) {
 		}
 	}
 }
+
+// TestNodesThatJoinAtOnceGetDifferentNumbers: groups would take them for one member.
+func TestNodesThatJoinAtOnceGetDifferentNumbers(t *testing.T) {
+	store := &overtaken{Store: meta.NewMemory(nil, 0)}
+	r := open(t, store)
+	join := func(uuid string) {
+		_, err := r.Join(t.Context(), Node{UUID: uuid})
+		must(t, err)
+	}
+	join("a")
+	store.first = func() { join("b") }
+	join("c")
+	if nodes := r.View().Nodes; len(nodes) != 3 {
+		t.Errorf("the nodes are %v", nodes)
+	}
+}
