@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/warrenmq/warren/broker/management/api"
@@ -21,6 +22,7 @@ const (
 	doDrain     = "drain"
 	doRevive    = "revive"
 	doRebalance = "rebalance"
+	doForget    = "forget " // followed by the name for Cluster.ForgetRest
 )
 
 // outcome is the result of an operation: an error text, or a count.
@@ -42,6 +44,9 @@ func (s *API) operateHere(ctx context.Context, what string) (outcome, error) {
 		return outcome{}, nil
 	case doRebalance:
 		return outcome{Count: s.Nodes.Rebalance()}, nil
+	}
+	if name, is := strings.CutPrefix(what, doForget); is && s.Nodes.ForgetRest != nil {
+		return s.forgetHere(ctx, name), nil
 	}
 	return outcome{}, fmt.Errorf("nobody knows how to %q", what)
 }
@@ -78,18 +83,52 @@ func (q *request) forgetNode() (*api.Answer, error) {
 		return nil, cluster.ErrAlone
 	}
 	name := q.Values["node"]
-	if n, is := q.Named(name); is {
+	n, known := q.Named(name)
+	if known {
 		if id := q.lastCopyOn(n); id != 0 {
 			return nil, api.BadRequest(fmt.Sprintf("no other node shows a copy of group %d: start node %s, or see give_up_group", id, n.Name))
 		}
-		return api.Done(api.Wrong(q.Nodes.Forget(q.Context(), n.ID)))
-	}
-	if q.Nodes.ForgetRest != nil {
-		if found, err := q.Nodes.ForgetRest(q.Context(), name); found || err != nil {
-			return api.Done(api.Wrong(err))
+		if err := q.Nodes.Forget(q.Context(), n.ID); err != nil {
+			return nil, api.Wrong(err)
 		}
 	}
+	found, err := q.forgetElsewhere(q.Context(), name)
+	if !known && !found && err == nil && q.Nodes.ForgetRest != nil {
+		found, err = q.Nodes.ForgetRest(q.Context(), name)
+	}
+	if known || found || err != nil {
+		return api.Done(api.Wrong(err))
+	}
 	return nil, api.Missing(fmt.Sprintf("there is no node %s in the cluster", name))
+}
+
+// forgetElsewhere has another node call Cluster.ForgetRest if this one has no member of etcd: it cannot tell whether etcd is embedded.
+func (s *API) forgetElsewhere(ctx context.Context, name string) (found bool, err error) {
+	if s.Nodes.EtcdNode == nil {
+		return false, nil
+	}
+	id := s.Nodes.EtcdNode(ctx)
+	if id == 0 {
+		return false, nil
+	}
+	o, err := s.askOperate.Of(ctx, id, doForget+name)
+	if err == nil && o.Failed != "" {
+		err = errors.New(o.Failed)
+	}
+	if err != nil {
+		return false, fmt.Errorf("node %s is not in the cluster, but may still be a member of etcd: %w; repeat the command on a node with etcd_embed", name, err)
+	}
+	return o.Count > 0, nil
+}
+
+// forgetHere answers forgetElsewhere.
+func (s *API) forgetHere(ctx context.Context, name string) (o outcome) {
+	if found, err := s.Nodes.ForgetRest(ctx, name); err != nil {
+		o.Failed = err.Error()
+	} else if found {
+		o.Count = 1
+	}
+	return o
 }
 
 // lastCopyOn returns a group whose only copy may be on n, a node that is down, or 0 if there is none. Before format 3 the metadata does not show

@@ -30,7 +30,7 @@ func (n *Node) clusterAPI() cluster.Cluster {
 	return cluster.Cluster{
 		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, SurveyEtcd: n.surveyEtcd, Unreadable: n.registry.Unreadable, Expiry: n.expiry, EtcdExpiry: n.etcdExpiry,
 		Forget: n.forget, ForgetRest: n.forgetRest, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Renew: n.renew,
-		Thawed: n.current.rights.Thawed, Bypassed: n.network.Bypassed, Standby: n.standby, ReadCopy: n.readCopy,
+		Thawed: n.current.rights.Thawed, Bypassed: n.network.Bypassed, Standby: n.standby, ReadCopy: n.readCopy, EtcdNode: n.etcdNode,
 		Rebalance: func() int { return n.rebalance(func(uint64) bool { return true }) },
 		RebalanceGroups: func(groups []uint64) int {
 			return n.rebalance(func(id uint64) bool { return slices.Contains(groups, id) })
@@ -158,6 +158,26 @@ func (n *Node) forgetRest(ctx context.Context, name string) (found bool, err err
 		n.Logger.Warn().Str("name", name).Msg("a member of etcd that had no node was removed")
 	}
 	return found, err
+}
+
+// etcdNode implements cluster.Cluster.EtcdNode. An embedded member has the name of its node.
+func (n *Node) etcdNode(ctx context.Context) uint64 {
+	if n.Embed != nil {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, openLeast)
+	defer cancel()
+	list, err := n.client.MemberList(ctx)
+	if err != nil { // an external etcd may refuse
+		return 0
+	}
+	v := n.registry.View()
+	for _, m := range list.Members {
+		if node, is := v.Namesake(membership.Node{Name: m.Name}); is && v.Alive[node.ID] {
+			return node.ID
+		}
+	}
+	return 0
 }
 
 // markDrained marks this node as drained, but leaves its clients connected.
