@@ -38,6 +38,9 @@ func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error 
 			return false, err
 		}
 		members := list.Members
+		if err := checkScheme(peer, client.Endpoints(), members); err != nil {
+			return true, err
+		}
 		known := slices.IndexFunc(members, func(m *etcdserverpb.Member) bool { return slices.Contains(m.PeerURLs, peer) })
 		if known >= 0 && members[known].Name != "" {
 			return true, fmt.Errorf("etcd has a member %s at %s, and its data is not here: run rabbitmqctl forget_cluster_node %[1]s on another node "+
@@ -59,6 +62,19 @@ func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error 
 		o.Members, o.Joining = o.initial(members, peer), true
 		return true, nil
 	})
+}
+
+// checkScheme keeps a member with TLS out of an etcd without, which can only be an external one. That would give it a vote, and then miss it.
+func checkScheme(peer string, urls []string, members []*etcdserverpb.Member) error {
+	for _, m := range members {
+		urls = slices.Concat(urls, m.PeerURLs)
+	}
+	plain := func(url string) bool { return strings.HasPrefix(url, "http://") }
+	if at := slices.IndexFunc(urls, plain); at >= 0 && !plain(peer) {
+		return fmt.Errorf("the cluster has an external etcd, at %s, which an embedded member cannot join: start this node with cluster_listen "+
+			"and without etcd_embed", urls[at])
+	}
+	return nil
 }
 
 // absentees maps the IDs of learners to the time since which nothing listens at their addresses. etcd accepts no other new member while it
@@ -173,6 +189,28 @@ func ClientURLs(ctx context.Context, client *clientv3.Client) (list []string, er
 		}
 	}
 	return list, nil
+}
+
+// CheckWithout fails unless most of the voters other than a member listen.
+func CheckWithout(ctx context.Context, client *clientv3.Client, member uint64) error {
+	list, err := client.MemberList(ctx)
+	if err != nil {
+		return unavailable(err)
+	}
+	voters := slices.DeleteFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.IsLearner || m.ID == member })
+	if len(voters) == 0 {
+		return errors.New("etcd would lose its only member, and the cluster its metadata: first add a node with etcd_embed, or remove all other nodes")
+	}
+	var down []string
+	for _, m := range voters {
+		if !slices.ContainsFunc(m.PeerURLs, listens) {
+			down = append(down, m.Name)
+		}
+	}
+	if 2*len(down) >= len(voters) {
+		return fmt.Errorf("etcd would lose its majority: first start or forget %s", strings.Join(down, ", "))
+	}
+	return nil
 }
 
 // RemoveMember removes the named member from etcd, and reports whether it existed. If stopped is set, it fails for a member that still listens.

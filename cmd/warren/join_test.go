@@ -187,3 +187,23 @@ func TestAFrontendOutlivesTheMemberOfEtcdThatItJoinedBy(t *testing.T) {
 	c.nodes[0].kill()
 	run(t, c.dir, front...)
 }
+
+// TestANodeDoesNotBecomeAMemberOfAnExternalEtcd, which would lose its majority with it.
+func TestANodeDoesNotBecomeAMemberOfAnExternalEtcd(t *testing.T) {
+	t.Setenv("RABBITMQ_ERLANG_COOKIE", runbookCookie)
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 2)}
+	c.hold(2)
+	c.begin(1)
+	c.flags = []string{"--etcd-endpoints", usualEtcd(t)}
+	c.join(0)
+	c.begin(0)
+	c.nodes[0].ready()
+	c.nodes[1].ready()
+	c.expect(1, "join_cluster "+c.ports[1], 69, "without etcd_embed")
+	c.nodes[1].stop()
+	c.keep(0, "q")
+	c.flags = []string{}
+	c.begin(1)
+	c.nodes[1].ready()
+	c.has(1, "q")
+}

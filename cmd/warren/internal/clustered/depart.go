@@ -70,7 +70,7 @@ func Depart(ctx context.Context, o Options, last Last, mayGo func(others []strin
 		return nil
 	}
 	if id != 0 {
-		if err := errors.Join(n.awaitDispensable(ctx, id, last.voters), mayGo(others)); err != nil {
+		if err := errors.Join(n.awaitDispensable(ctx, id, last.voters), n.checkOtherMembers(ctx), mayGo(others)); err != nil {
 			return err
 		}
 		if err := n.registry.Forget(ctx, id); err != nil {
@@ -136,6 +136,15 @@ func (n *Node) removed(ctx context.Context, urls []string) bool {
 	defer func() { _ = client.Close() }()
 	list, err := client.MemberList(ctx)
 	return err == nil && !slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == n.Name })
+}
+
+// checkOtherMembers fails if etcd cannot do without this node's member. It would refuse the removal only after the node had left.
+func (n *Node) checkOtherMembers(ctx context.Context) error {
+	if !n.OwnsEtcd() || n.learner {
+		return nil
+	}
+	_, member := n.etcd.Learner()
+	return etcdmeta.CheckWithout(ctx, n.client, member)
 }
 
 // removeOwnMember takes this node's member out of etcd, which refuses that for some seconds after members have connected.
