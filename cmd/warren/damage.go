@@ -33,6 +33,17 @@ func (d *damage) stuck() error {
 	return d.met
 }
 
+// forget is for data that have been set aside: what was wrong with them must not cost the node its new data.
+func (d *damage) forget() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.met = nil
+	select {
+	case <-d.hopeless: //nolint:errcheck // it is about the old data
+	default:
+	}
+}
+
 func (d *damage) requestRestart(why error) {
 	select {
 	case d.hopeless <- why:

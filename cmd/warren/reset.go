@@ -47,7 +47,7 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 		if names, err = p.depart(ctx, o.Force); err != nil {
 			return "", err
 		}
-	case unmarked == nil: // it has joined, and not started since
+	case unmarked == nil, !used && p.toldItsCluster(): // it has joined, and not started since
 		names = append(names, "cluster")
 	case !errors.Is(unmarked, os.ErrNotExist):
 		return "", unmarked
@@ -59,8 +59,15 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 		return "", err
 	}
 	p.last = clustered.Last{}
+	p.damage.forget()
 	p.logger.Warn().Str("moved_to", to).Msg("the node is reset")
 	return fmt.Sprintf("What the node held is in %s: remove that when you no longer need it.", to), nil
+}
+
+// toldItsCluster reports whether the node has its cluster from joining it, and not from the settings.
+func (p *program) toldItsCluster() bool {
+	_, err := clusterDir(p.values).Joined()
+	return !errors.Is(err, authority.ErrNone) && !clusterBySettings(p.values)
 }
 
 // finishAside completes an interrupted setting aside of the data. The settings depend on the directory's contents, so they are read again.

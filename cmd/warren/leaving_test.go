@@ -1,0 +1,94 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/store"
+)
+
+// addWithoutEtcd starts one more node, which has no member of etcd.
+func (c *trio) addWithoutEtcd(flags ...string) {
+	c.t.Helper()
+	i := len(c.nodes)
+	c.hold(1)
+	c.nodes, c.flags = append(c.nodes, nil), append([]string{}, flags...)
+	c.join(i)
+	c.begin(i)
+	c.nodes[i].ready()
+	c.flags = nil
+}
+
+// TestForgettingThroughAFrontend removes the member of etcd too: it would keep the node's replacement out.
+func TestForgettingThroughAFrontend(t *testing.T) {
+	c := startTrio(t)
+	c.keep(0, "q")
+	c.addWithoutEtcd("--role", "frontend")
+	c.nodes[2].stop()
+	c.must(3, "forget_cluster_node n3")
+	for _, i := range []int{0, 3} {
+		c.expect(i, "forget_cluster_node n3", 69, "there is no node n3")
+	}
+	takeAway(t, filepath.Join(c.dir, "n3"))
+	c.join(2)
+	c.begin(2)
+	c.nodes[2].ready()
+	c.has(2, "q")
+}
+
+// TestTheOnlyMemberOfEtcdIsNotReset: the queues of the other nodes are named nowhere else.
+func TestTheOnlyMemberOfEtcdIsNotReset(t *testing.T) {
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 1), lease: "10s"}
+	c.hold(1)
+	c.join(0)
+	c.begin(0)
+	c.nodes[0].ready()
+	c.keep(0, "q")
+	c.addWithoutEtcd()
+	command(t, c.cluster(1, "init", "--authority", filepath.Join(c.dir, "n1", "cluster", "authority.pem"))...)
+	c.must(0, "shrink n1", "stop_app")
+	c.expect(0, "reset", 69, "etcd would lose")
+	c.must(0, "start_app")
+	c.has(1, "q")
+}
+
+// TestAResetLeavesEtcdItsMajority, and is refused before the node has left.
+func TestAResetLeavesEtcdItsMajority(t *testing.T) {
+	c := startTrio(t)
+	c.addWithoutEtcd()
+	c.healthy(0, 4)
+	c.must(2, "shrink n3")
+	c.nodes[1].stop()
+	c.must(2, "stop_app")
+	c.expect(2, "reset", 69, "etcd would lose")
+	c.begin(1)
+	c.nodes[1].ready()
+	c.must(2, "reset")
+	c.healthy(0, 3)
+}
+
+// TestAResetUndoesAJoin of a node that has not started since.
+func TestAResetUndoesAJoin(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	r := startRunbook(t, 2)
+	if said := r.must(1, "stop_app", "join_cluster "+r.address(0), "reset", "start_app", "cluster_status"); strings.Contains(said, "n1") {
+		t.Errorf("the node that was reset says %s", said)
+	}
+}
+
+// TestAResetForgetsTheDamage of the old data: the node would give up the groups of its next cluster, and set the new data aside.
+func TestAResetForgetsTheDamage(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, "000002.log", "")
+	v, err := settings.Load(settings.Sources{Flags: map[string]string{"data_dir": dir}})
+	must(t, err)
+	p := &program{values: v, damage: damage{met: store.ErrDamaged, hopeless: make(chan error, 1)}}
+	p.damage.requestRestart(store.ErrDamaged)
+	if _, err := p.reset(t.Context(), order{}); err != nil || p.damage.stuck() != nil || len(p.damage.hopeless) > 0 {
+		t.Errorf("the reset ends with %v, and leaves %v", err, p.damage.stuck())
+	}
+}
