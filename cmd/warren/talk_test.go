@@ -97,6 +97,27 @@ func TestSendSaysWhatIsInTheQueue(t *testing.T) {
 	}
 }
 
+// TestAnInterruptedSendSaysWhatIsConfirmed, though it waits for input.
+func TestAnInterruptedSendSaysWhatIsConfirmed(t *testing.T) {
+	p := run(t, t.TempDir(), "--ephemeral")
+	ch := p.channel()
+	var told strings.Builder
+	c := exec.CommandContext(t.Context(), binary, "send", "q", "--url", "amqp://"+p.addr)
+	c.Stderr = &told
+	in, err := c.StdinPipe()
+	must(t, cmp.Or(err, c.Start()))
+	_, err = fmt.Fprint(in, "a\nb\nhalf a li")
+	must(t, err)
+	eventually(t, "two have arrived", func() bool {
+		q, err := ch.QueueDeclare("q", true, false, false, false, nil)
+		return err == nil && q.Messages == 2
+	})
+	err = cmp.Or(c.Process.Signal(syscall.SIGTERM), c.Wait())
+	if c.ProcessState.ExitCode() != 1 || !strings.Contains(told.String(), `2 of 2 messages confirmed for queue "q": interrupted`) {
+		t.Errorf("%v: %q", err, &told)
+	}
+}
+
 // TestReceiveEndsThoughNobodyReadsIt, and leaves the message in its queue.
 func TestReceiveEndsThoughNobodyReadsIt(t *testing.T) {
 	p := run(t, t.TempDir(), "--ephemeral")

@@ -79,16 +79,21 @@ func (s *session) take(ctx context.Context, queue string, count int, out *printe
 	return nil
 }
 
-// patience is how long a message may take to be printed after an interruption.
+// patience is how long a message may take to be printed, or confirmed, after an interruption.
 const patience = time.Second
 
-// untilInterrupted calls run with a context that ends on interruption. It does not wait longer than patience for a run that hangs in a write.
-func untilInterrupted(run func(context.Context) error) error {
+// interruptions returns the signals that end a command.
+func interruptions() []os.Signal {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // as it is under nohup
 		signals = append(signals, syscall.SIGHUP)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), signals...)
+	return signals
+}
+
+// untilInterrupted calls run with a context that ends on interruption. It does not wait longer than patience for a run that hangs in a write.
+func untilInterrupted(run func(context.Context) error) error {
+	ctx, stop := signal.NotifyContext(context.Background(), interruptions()...)
 	defer stop()
 	ended := make(chan error, 1)
 	go func() {

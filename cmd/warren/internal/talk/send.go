@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
+	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -43,16 +46,36 @@ func Send(args []string) error {
 	if err != nil {
 		return err
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), slices.DeleteFunc(interruptions(), signal.Ignored)...)
+	defer stop()
+	context.AfterFunc(ctx, func() { time.AfterFunc(patience, s.hangUp) })
 	if len(rest) == 2 {
 		err = p.send([]byte(rest[1]))
 	} else {
-		err = p.lines(os.Stdin)
+		err = p.lines(ctx, input(ctx))
 	}
 	if err := cmp.Or(p.wait(0), err); err != nil {
+		if ctx.Err() != nil {
+			err = errors.New("interrupted")
+		}
 		return fmt.Errorf("%d of %s confirmed for queue %q: %w", p.confirmed, english.Count(p.answered, "message"), rest[0], err)
 	}
 	fmt.Printf("%s in queue %q\n", english.Count(p.confirmed, "message"), rest[0])
 	return nil
+}
+
+// hangUp ends the connection, and every wait for the broker. The error would only say that the broker had no time to answer.
+func (s *session) hangUp() { _ = s.CloseDeadline(time.Now()) }
+
+// input returns the standard input, which fails once ctx has ended. Its goroutine may end only with the process.
+func input(ctx context.Context) io.Reader {
+	r, w := io.Pipe()
+	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	go func() {
+		_, err := io.Copy(w, os.Stdin)
+		w.CloseWithError(err)
+	}()
+	return r
 }
 
 // tellBlocks says why nothing moves while the broker has an alarm. It returns when the connection has ended.
@@ -80,7 +103,10 @@ func (s *session) publisher(queue string) (*publisher, error) {
 	return p, s.channel.Confirm(false)
 }
 
-func (p *publisher) lines(from io.Reader) error {
+// signalTime is how long a last line without a line feed waits for an interruption. Ctrl-C also ends the writer of a pipe, in mid-line.
+const signalTime = 100 * time.Millisecond
+
+func (p *publisher) lines(ctx context.Context, from io.Reader) error {
 	if isTerminal(os.Stdin) {
 		fmt.Fprintln(os.Stderr, "each line is a message; Ctrl-D ends")
 	}
@@ -89,7 +115,11 @@ func (p *publisher) lines(from io.Reader) error {
 		if errors.Is(err, io.EOF) && line == "" {
 			return nil
 		}
-		if err != nil && !errors.Is(err, io.EOF) {
+		if errors.Is(err, io.EOF) {
+			err = nil
+			<-time.After(signalTime)
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 		if err := p.send([]byte(strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))); err != nil {
