@@ -268,7 +268,7 @@ type Place struct {
 	From    uint64   // the node that held the only copy, until the members have caught up; then 0
 	Former  []uint64 // the nodes that are to leave it, and may still vote
 	Size    int      // target number of members, once there are enough nodes; 0: the default
-	Era     uint64   // how often it was restarted because most of its members were lost
+	Era     uint64   // rises when it is restarted because most of its members were lost
 	Kept    uint64   // the node whose copy began this era; 0: it began empty, or this is the first era
 }
 

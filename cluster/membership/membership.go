@@ -73,7 +73,7 @@ type Group struct {
 	// Added are members that stay beyond Size, and Barred are nodes that get no member, both by an operator's order. Since format.V3.
 	Added  []uint64 `json:"added,omitempty"`
 	Barred []uint64 `json:"barred,omitempty"`
-	// Era is how often the group was restarted because most of its members were lost. Kept is the node whose copy began the current era; 0:
+	// Era rises when the group is restarted because most of its members were lost. Kept is the node whose copy began the current era; 0:
 	// it began empty, on the nodes in First.
 	Era  uint64 `json:"era,omitempty"`
 	Kept uint64 `json:"kept,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
@@ -136,7 +137,7 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 	}
 	g.Members, g.First, g.Prefer, g.From, g.Kept = slices.Clone(first), slices.Clone(first), 0, 0, survivor
 	g.Added, g.Barred, g.Former, g.Voters = nil, nil, nil, nil
-	g.Era++
+	g.Era = nextEra(g.Era, v.Format, time.Now())
 	var away []meta.Guard
 	for _, id := range lost {
 		if v.Alive[id] {
@@ -149,6 +150,19 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 		return fmt.Errorf("group %d, or one of its members, has just changed: look again", group)
 	}
 	return err
+}
+
+// nextEra returns the number of the era that follows last. Since format.V3 it is the time in seconds: a restored etcd may have forgotten
+// eras, and the new one must be above these too.
+func nextEra(last uint64, f format.Version, now time.Time) uint64 {
+	if f < format.V3 {
+		return last + 1
+	}
+	next := max(last+1, uint64(max(now.Unix(), 0)))
+	for uint16(next) == uint16(last) || uint16(next) == 0 { // raft messages carry only these bits
+		next++
+	}
+	return next
 }
 
 // Want records that groups of a size are wanted. The controller creates some; they are never removed.

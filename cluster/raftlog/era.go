@@ -18,7 +18,7 @@ import (
 // it is a different group with the same number. Members accept messages only from their own era, so an abandoned member that comes back
 // neither votes nor leads, and its copy is dropped as soon as it learns of the new era.
 
-// address identifies the group of a message between members: the group's number in the low bits, and its era from bit eraShift on.
+// address identifies the group of a message between members: the group's number in the low bits, and its era's low 16 bits above.
 type address uint64
 
 const eraShift = 48

@@ -54,7 +54,7 @@ func (s *Store) SetEra(b *pebble.Batch, era uint64) {
 	mustAdd(b.Set(keys.Era(s.group), binary.LittleEndian.AppendUint64(nil, era), nil))
 }
 
-// Era reads the era of this node's copy: how often the group had been restarted without its lost members when the copy began; 0: never.
+// Era reads the era of this node's copy: a number that rises when the group is restarted without its lost members; 0: it never was.
 func (s *Store) Era() (uint64, error) {
 	value, ok, err := s.store.Get(keys.Era(s.group))
 	if err != nil || !ok {

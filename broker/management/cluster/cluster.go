@@ -94,7 +94,7 @@ func Alone(name string, self uint64) *Cluster {
 // Single reports whether this is a standalone broker, which never has other nodes.
 func (c *Cluster) Single() bool { return c.Wanted == nil }
 
-// Era returns a group's era: how often it has been renewed.
+// Era returns a group's era, which rises when it is renewed.
 func (c *Cluster) Era(group uint64) uint64 {
 	if c.Single() {
 		return 0
@@ -108,7 +108,7 @@ var ErrAlone = api.BadRequest("this node belongs to no cluster")
 // GroupMember is the status of a group, as seen by its member on one node.
 type GroupMember struct {
 	Group     uint64   `json:"group"`
-	Era       uint64   `json:"era"`    // how often the group has been renewed
+	Era       uint64   `json:"era"`    // rises when the group is renewed
 	Leader    uint64   `json:"leader"` // 0: not known
 	Term      uint64   `json:"term"`
 	Voters    []uint64 `json:"voters"`
@@ -141,7 +141,7 @@ type GroupWish struct {
 	Size      int      // desired number of members, given enough nodes
 	Reachable int      // desired number of members with the current nodes
 	Alone     uint64   // the only node that holds it, or the only one certain to have all its data; 0: there are others
-	Era, Kept uint64   // how often it was renewed, and the node whose data the last renewal kept; 0: none
+	Era, Kept uint64   // its era, and the node whose data the last renewal kept; 0: none
 }
 
 // Short reports whether this many members are fewer than desired.

@@ -44,6 +44,7 @@ type groupView struct {
 	refused    []uint64               // the nodes that reject new work for it
 	mute       []uint64               // members whose nodes are alive but did not answer
 	damaged    []uint64               // members that cannot lead, because their copies are damaged; see recordDamaged
+	ahead      bool                   // a running node has a copy of a newer era than wanted
 	sourceDown bool                   // the only node certain to have all its data is down; it may be no member
 }
 
@@ -111,6 +112,7 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 	best, bestLeads, newest := cluster.GroupMember{}, false, uint64(0)
 	for node, groups := range said {
 		for _, m := range groups {
+			g.ahead = g.ahead || m.Group == id && m.Era > wanted.Era && len(m.Voters) > 0
 			if m.Group != id || m.Era != wanted.Era { // reports from an earlier era are irrelevant
 				continue
 			}

@@ -128,7 +128,7 @@ func (q *request) lostGroup() (g *groupView, l loss, done api.Object, err error)
 	if q.recovering(g) {
 		return g, l, api.Object{"group": g.id, "kept": names(g.wanted.Kept), "already": true}, nil
 	}
-	if before[g.id].Era != g.wanted.Era { // the reports may be older than the era, and show nothing of it
+	if before[g.id].Era != g.wanted.Era || g.ahead { // the view may show nothing of the newest era
 		return nil, l, nil, api.BadRequest(fmt.Sprintf("group %d has just begun anew: look again", g.id))
 	}
 	l, err = g.loss(names)

@@ -160,3 +160,13 @@ func TestAGroupIsNotGivenUpTwiceAtOnce(t *testing.T) {
 		t.Errorf("%q", said)
 	}
 }
+
+// TestAnEraThatEtcdHasLostIsNotGivenUp while one of its members runs, and is about to record it.
+func TestAnEraThatEtcdHasLostIsNotGivenUp(t *testing.T) {
+	all := []uint64{1, 2, 3}
+	said := map[uint64]cluster.GroupMember{1: {Era: 1, Voters: all[:1]}}
+	q := scene{down: all[1:], wish: cluster.GroupWish{Members: all}, said: said}.request(t)
+	if said := refusal(q.giveUpGroup()); !strings.Contains(said, "look again") {
+		t.Errorf("%q", said)
+	}
+}
