@@ -25,6 +25,9 @@ func (m member) Left(id uint64) bool { return m.Cluster.Left(id) }
 // Era implements copies.Member.
 func (m member) Era(id uint64) uint64 { return m.Cluster.Era(id) }
 
+// StoredEra implements copies.Member. It knows only open groups, since Cluster has no function for it.
+func (m member) StoredEra(id uint64) uint64 { return m.Cluster.Era(id) }
+
 // Advance implements copies.Member.
 func (m member) Advance(id, era uint64, keep bool, first []uint64) (bool, error) {
 	return m.Cluster.Advance(id, era, keep, first)

@@ -38,6 +38,8 @@ type Member interface {
 	// Era returns the era of a group that is open here. Advance moves the stored copy of a closed group into an era: see raftlog.Host.Advance.
 	Era(id uint64) uint64
 	Advance(id, era uint64, keep bool, first []uint64) (advanced bool, err error)
+	// StoredEra returns the era of a stored copy, open or not.
+	StoredEra(id uint64) uint64
 	// Drop removes the stored data of a closed group.
 	Drop(id uint64) error
 	// Term returns the newest term of a group that this node knows.
@@ -90,6 +92,9 @@ func (c *Copies) Layout() *Layout { return c.layout.Load() }
 func (c *Copies) Begin() error {
 	l := c.Layout()
 	for _, id := range l.IDs {
+		if c.inReserve(id, l) {
+			continue
+		}
 		if err := c.checkLeaving(id, l); err != nil {
 			return err
 		}
@@ -167,6 +172,9 @@ func (c *Copies) Arrange(places map[uint64]Place) (err error) {
 // arrange takes the next step for one group.
 func (c *Copies) arrange(id uint64, l *Layout) error {
 	c.advance(id, l)
+	if c.inReserve(id, l) {
+		return nil
+	}
 	if err := c.heal(id, l); err != nil {
 		return err
 	}
@@ -270,6 +278,7 @@ type Place struct {
 	Size    int      // target number of members, once there are enough nodes; 0: the default
 	Era     uint64   // rises when it is restarted because most of its members were lost
 	Kept    uint64   // the node whose copy began this era; 0: it began empty, or this is the first era
+	Reserve uint64   // the node that keeps its copy of an earlier era for now, closed; 0: none
 }
 
 // Layout is the placement of all groups. It is immutable.

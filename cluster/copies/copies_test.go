@@ -123,6 +123,9 @@ func (n *node) Left(id uint64) bool { return slices.Contains(n.gone, id) }
 // Era implements Member.
 func (n *node) Era(id uint64) uint64 { return n.eras[id] }
 
+// StoredEra implements Member.
+func (n *node) StoredEra(id uint64) uint64 { return n.eras[id] }
+
 // Advance implements Member.
 func (n *node) Advance(id, era uint64, keep bool, first []uint64) (bool, error) {
 	if _, is := n.served[id]; is {

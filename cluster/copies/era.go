@@ -44,8 +44,15 @@ func (c *Copies) advance(id uint64, l *Layout) {
 func (c *Copies) enterEra(id uint64) (advanced bool, err error) {
 	l := c.Layout()
 	of := l.Of(id)
-	if c.Member == nil || of.Era == 0 {
+	if c.Member == nil || of.Era == 0 || c.inReserve(id, l) {
 		return false, nil
 	}
 	return c.Member.Advance(id, of.Era, of.Kept == c.Node, l.initialMembers(id, c.Node))
+}
+
+// inReserve reports whether the copy here is to stay closed and unchanged, in case the one that began the era is lost. A restored etcd may
+// name a node that has entered the era since, and whose vote is needed.
+func (c *Copies) inReserve(id uint64, l *Layout) bool {
+	of := l.Of(id)
+	return c.Member != nil && of.Reserve == c.Node && c.Member.StoredEra(id) < of.Era
 }

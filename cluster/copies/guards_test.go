@@ -64,3 +64,31 @@ func TestANodeDoesNotBeginAnewWithACopyThatWasNotReleased(t *testing.T) {
 		}
 	}
 }
+
+// TestACopyInReserveIsOnlyClosed, until the layout says what becomes of it.
+func TestACopyInReserveIsOnlyClosed(t *testing.T) {
+	held := map[uint64]Place{1: {Members: three.Members, Era: 1, Kept: 2, Reserve: 1}}
+	for _, c := range []struct {
+		next Place
+		want []string
+	}{
+		{Place{Members: three.Members, Era: 1, Kept: 2}, []string{"advance 1 to 1, keep: false, first: []", "open 1 []"}},
+		{Place{Members: []uint64{2}, Era: 1, Kept: 2}, []string{"advance 1 to 1, keep: false, first: []"}},
+		{Place{Members: []uint64{1}, Era: 2, Kept: 1}, []string{"renewed 1", "advance 1 to 2, keep: true, first: []", "open 1 []"}},
+	} {
+		n := newNode(t, nil)
+		n.served[1], n.stored[1] = nil, nil
+		n.pass(held, 2)
+		n.did("renewed 1", "close 1")
+		n.arrange(map[uint64]Place{1: c.next})
+		n.did(c.want...)
+	}
+	for era, want := range [][]string{nil, {"open 1 []"}} { // at a start; the second has entered the era, and etcd was restored
+		n := newNode(t, held)
+		n.eras[1] = uint64(era)
+		if err := n.copies.Begin(); err != nil {
+			t.Fatal(err)
+		}
+		n.did(want...)
+	}
+}

@@ -77,6 +77,8 @@ type Group struct {
 	// it began empty, on the nodes in First.
 	Era  uint64 `json:"era,omitempty"`
 	Kept uint64 `json:"kept,omitempty"`
+	// Reserve is a node that stays out of the era and keeps its earlier copy, in case Kept is lost too. The leader clears it. Since format.V3.
+	Reserve uint64 `json:"reserve,omitempty"`
 }
 
 // View is the cluster at one moment. It is immutable.

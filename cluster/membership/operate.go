@@ -128,6 +128,11 @@ func (r *Registry) Prefer(ctx context.Context, group, node uint64) error {
 // Renew begins the next era of a group: from the copy on survivor, or, if survivor is 0, empty, on the nodes in first. None of the nodes in
 // lost may be alive.
 func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, first, lost []uint64) error {
+	return r.RenewWithReserve(ctx, v, group, survivor, 0, first, lost)
+}
+
+// RenewWithReserve is Renew, and sets Group.Reserve if the format allows it.
+func (r *Registry) RenewWithReserve(ctx context.Context, v *View, group, survivor, reserve uint64, first, lost []uint64) error {
 	g, ok := v.Groups[group]
 	if !ok {
 		return fmt.Errorf("there is no group %d", group)
@@ -138,6 +143,9 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 	g.Members, g.First, g.Prefer, g.From, g.Kept = slices.Clone(first), slices.Clone(first), 0, 0, survivor
 	g.Added, g.Barred, g.Former, g.Voters = nil, nil, nil, nil
 	g.Era = nextEra(g.Era, v.Format, time.Now())
+	if v.Format >= format.V3 {
+		g.Reserve = reserve
+	}
 	var away []meta.Guard
 	for _, id := range lost {
 		if v.Alive[id] {

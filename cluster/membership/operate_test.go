@@ -59,11 +59,11 @@ func TestAGroupBeginsAnew(t *testing.T) {
 		}
 	}
 	must(t, r.Renew(ctx, r.View(), 1, 1, nil, []uint64{3}))
-	if g := r.View().Groups[1]; fmt.Sprintf("%+v", g) != "{Members:[1] First:[1] Size:3 Prefer:0 From:0 Former:[] Voters:[] Added:[] Barred:[] Era:1 Kept:1}" {
+	if g := r.View().Groups[1]; fmt.Sprintf("%+v", g) != "{Members:[1] First:[1] Size:3 Prefer:0 From:0 Former:[] Voters:[] Added:[] Barred:[] Era:1 Kept:1 Reserve:0}" {
 		t.Errorf("%+v", g)
 	}
 	must(t, r.Renew(ctx, r.View(), 1, 0, []uint64{2, 1}, []uint64{3}))
-	if g := r.View().Groups[1]; fmt.Sprintf("%+v", g) != "{Members:[2 1] First:[2 1] Size:3 Prefer:0 From:0 Former:[] Voters:[] Added:[] Barred:[] Era:2 Kept:0}" {
+	if g := r.View().Groups[1]; fmt.Sprintf("%+v", g) != "{Members:[2 1] First:[2 1] Size:3 Prefer:0 From:0 Former:[] Voters:[] Added:[] Barred:[] Era:2 Kept:0 Reserve:0}" {
 		t.Errorf("%+v", g)
 	}
 	if err := r.Renew(ctx, old, 1, 1, nil, []uint64{3}); err == nil {

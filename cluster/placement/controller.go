@@ -112,7 +112,14 @@ func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64
 		if ok && s.Era > g.Era && len(s.Voters) > 0 { // etcd was restored from before a recovery, and sessions would find no leader
 			done[s.Group] = membership.Group{Members: slices.Clone(s.Voters), Size: g.Size, Era: s.Era}
 		}
-		if !ok || s.Era != g.Era || g.From == 0 && len(g.Former)+len(g.Voters) == 0 || s.Leader != self {
+		if !ok || s.Era != g.Era || s.Leader != self {
+			continue
+		}
+		if g.Reserve != 0 && !keepsReserve(v, &g, &s) {
+			g.Reserve = 0
+			done[s.Group] = g
+		}
+		if g.From == 0 && len(g.Former)+len(g.Voters) == 0 {
 			continue
 		}
 		switch {
@@ -130,6 +137,24 @@ func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64
 		done[s.Group] = g
 	}
 	return done
+}
+
+// reserveSilence is how long a new member may be silent before the reserve stops waiting for it.
+const reserveSilence = time.Minute
+
+// keepsReserve reports whether a recovered group that has a leader is to keep its reserve. It does until it has a second voter, unless it
+// is not going to have one, or only the reserve's node can become one.
+func keepsReserve(v *membership.View, g *membership.Group, s *raftlog.Status) bool {
+	if len(s.Voters) > 1 || len(g.Members) == 1 && newAssignment(v, Wishes{}).reachable(g.Size) <= 1 {
+		return false
+	}
+	others := except(except(g.Members, s.Leader), g.Reserve)
+	for _, p := range s.Peers {
+		if p.Silent >= reserveSilence {
+			others = except(others, p.Node)
+		}
+	}
+	return v.Living(others) > 0 || !v.Alive[g.Reserve] || !slices.Contains(g.Members, g.Reserve)
 }
 
 // sameNodes reports whether two lists have the same nodes.

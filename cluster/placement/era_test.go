@@ -29,3 +29,31 @@ func TestAnEraThatEtcdHasLostIsRecordedAgain(t *testing.T) {
 		t.Errorf("%+v", done)
 	}
 }
+
+// TestAReserveIsKeptUntilThereIsASecondCopy, unless it stands in the way of that. Node 1 was kept, 2 is the reserve, and 4 is down.
+func TestAReserveIsKeptUntilThereIsASecondCopy(t *testing.T) {
+	all := []uint64{1, 2, 3}
+	alone := raftlog.Status{Leader: 1, Voters: all[:1]}
+	for name, c := range map[string]struct {
+		members []uint64
+		size    int
+		status  raftlog.Status
+		ends    bool
+	}{
+		"no leader yet":     {all[:2], 5, raftlog.Status{Voters: all}, false},
+		"no members yet":    {all[:1], 5, alone, false},
+		"a third learns":    {all, 5, alone, false},
+		"a third votes":     {all, 5, raftlog.Status{Leader: 1, Voters: []uint64{1, 3}}, true},
+		"a third is silent": {all, 5, raftlog.Status{Leader: 1, Voters: all[:1], Peers: []raftlog.Peer{{Node: 3, Silent: reserveSilence}}}, true},
+		"a third is down":   {[]uint64{1, 2, 4}, 5, alone, true},
+		"there is no third": {all[:2], 5, alone, true},
+		"one is enough":     {all[:1], 1, alone, true},
+	} {
+		v := nodes("", "", "", "")
+		v.Alive[4], c.status.Group, c.status.Era = false, 1, 1
+		v.Groups[1] = membership.Group{Members: c.members, Size: c.size, Era: 1, Kept: 1, Reserve: 2}
+		if g, changed := arrivals(v, 1, []raftlog.Status{c.status})[1]; changed != c.ends || g.Reserve != 0 {
+			t.Errorf("%s: %+v", name, g)
+		}
+	}
+}

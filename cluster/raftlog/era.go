@@ -145,3 +145,9 @@ func (h *Host) Era(group uint64) uint64 {
 	}
 	return 0
 }
+
+// StoredEra returns the era of the copy on the disk, open or not; 0 also if that cannot be read.
+func (h *Host) StoredEra(group uint64) uint64 {
+	era, _ := entries.New(h.Store, group).Era() // the damage is met again when the copy is opened
+	return era
+}

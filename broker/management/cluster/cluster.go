@@ -59,8 +59,8 @@ type Cluster struct {
 	// Transfer permanently makes another member the leader of a group.
 	Transfer func(ctx context.Context, group, to uint64) error
 	// Renew starts a group's next era without the lost members: with the survivor's data, or empty if survivor is 0. It fails unless
-	// the group is still in era.
-	Renew func(ctx context.Context, group, era, survivor uint64, lost []uint64) error
+	// the group is still in era. reserve becomes GroupWish.Reserve.
+	Renew func(ctx context.Context, group, era, survivor, reserve uint64, lost []uint64) error
 	// ReadCopy waits until this node has tried to enter an era of a group, and then searches its copy for damage, if that is open.
 	ReadCopy func(ctx context.Context, group, era uint64) error
 	// Rebalance transfers the groups led on this node to their preferred leaders, and returns how many.
@@ -142,6 +142,7 @@ type GroupWish struct {
 	Reachable int      // desired number of members with the current nodes
 	Alone     uint64   // the only node that holds it, or the only one certain to have all its data; 0: there are others
 	Era, Kept uint64   // its era, and the node whose data the last renewal kept; 0: none
+	Reserve   uint64   // a node that keeps its copy of an earlier era, closed, in case Kept is lost too; 0: none
 }
 
 // Short reports whether this many members are fewer than desired.

@@ -135,9 +135,9 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 	return g
 }
 
-// addSources adds the nodes that the group is moving away from, unless they have left the cluster.
+// addSources adds the nodes that the group is moving away from, and its reserve, unless they have left the cluster.
 func (g *groupView) addSources(alive map[uint64]bool) {
-	for _, node := range append([]uint64{g.wanted.Alone}, g.wanted.Former...) {
+	for _, node := range append([]uint64{g.wanted.Alone, g.wanted.Reserve}, g.wanted.Former...) {
 		if _, known := alive[node]; known && g.members[node] == nil {
 			g.members[node] = &memberView{state: "absent"}
 		}

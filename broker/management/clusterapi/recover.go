@@ -46,6 +46,7 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 			l.best = node
 		}
 	}
+	l.best = cmp.Or(l.best, g.runningReserve())
 	l.words = strings.Join(named(names, l.gone), ", ")
 	if 2*living > voters && voters > 0 {
 		return l, fmt.Errorf("most members of group %d are running: it has a leader as soon as they find each other", g.id)
@@ -72,7 +73,7 @@ func (m *memberView) holds() bool { return m.answers && len(m.Voters) > 0 }
 // unopened returns the nodes that should have a copy of the group, and report none.
 func (g *groupView) unopened() (nodes []uint64) {
 	for node, m := range g.members {
-		if !m.answers && (node == g.wanted.Alone || slices.Contains(g.wanted.Members, node)) {
+		if !m.answers && node != g.wanted.Reserve && (node == g.wanted.Alone || slices.Contains(g.wanted.Members, node)) {
 			nodes = append(nodes, node)
 		}
 	}
@@ -86,7 +87,7 @@ func (g *groupView) lossComplaint(of, refused string, names func(uint64) string)
 	if err != nil {
 		return c, false
 	}
-	if closed := g.unopened(); l.best == 0 && len(l.gone) == 0 && len(closed) > 0 {
+	if closed := g.unopened(); l.best == g.runningReserve() && len(l.gone) == 0 && len(closed) > 0 {
 		return complaint{isError, "", of + " is not open on " + strings.Join(named(names, closed), ", "),
 			"wait some seconds if it is new. Then look for damage in the log there, and see docs/cluster.md"}, true
 	}
@@ -155,10 +156,14 @@ func (q *request) recoverGroup() (*api.Answer, error) {
 	names := q.Names()
 	kept, last := names(survivor), g.members[survivor].Last
 	if !q.Asked("force") {
-		return nil, api.BadRequest(fmt.Sprintf("group %d would go on with what %s has, up to entry %d, and without %s: confirmed messages "+
-			"that only the others had are lost, also if these come back. If they are stopped and lost for good, say so: --force, or force=true", g.id, kept, last, l.words))
+		extent := fmt.Sprint("up to entry ", last)
+		if !g.members[survivor].holds() {
+			extent = "from before the last recovery"
+		}
+		return nil, api.BadRequest(fmt.Sprintf("group %d would go on with what %s has, %s, and without %s: confirmed messages "+
+			"that only the others had are lost, also if these come back. If they are stopped and lost for good, say so: --force, or force=true", g.id, kept, extent, cmp.Or(l.words, names(g.wanted.Kept))))
 	}
-	if err := q.Nodes.Renew(q.Context(), g.id, g.wanted.Era, survivor, l.gone); err != nil {
+	if err := q.Nodes.Renew(q.Context(), g.id, g.wanted.Era, survivor, g.reserveFor(survivor, names), l.gone); err != nil {
 		return nil, api.Wrong(err)
 	}
 	return api.OK(api.Object{"group": g.id, "kept": kept, "last": last, "lost": named(names, l.gone), "already": false})
@@ -179,7 +184,7 @@ func (q *request) giveUpGroup() (*api.Answer, error) {
 		return nil, api.BadRequest(fmt.Sprintf("group %d would begin anew with nothing, and without %s: all messages in its queues are lost, also if "+
 			"these nodes come back. If they are stopped and lost for good, say so: --force, or force=true", g.id, cmp.Or(l.words, "what it had")))
 	}
-	if err := q.Nodes.Renew(q.Context(), g.id, g.wanted.Era, 0, l.gone); err != nil {
+	if err := q.Nodes.Renew(q.Context(), g.id, g.wanted.Era, 0, 0, l.gone); err != nil {
 		return nil, api.Wrong(err)
 	}
 	return api.OK(api.Object{"group": g.id, "lost": named(names, l.gone)})

@@ -152,7 +152,7 @@ func TestAGroupIsNotGivenUpTwiceAtOnce(t *testing.T) {
 	q.Nodes.Wanted = func() map[uint64]cluster.GroupWish {
 		return map[uint64]cluster.GroupWish{7: []cluster.GroupWish{{Members: []uint64{3}}, {Members: []uint64{1}, Era: 1}}[era.Load()]}
 	}
-	q.Nodes.Renew = func(context.Context, uint64, uint64, uint64, []uint64) error {
+	q.Nodes.Renew = func(context.Context, uint64, uint64, uint64, uint64, []uint64) error {
 		t.Error("the new era is given up")
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// A recovery drops all copies but one. That no damage is known of that one is not enough, since a follower reads little.
+// A recovery goes on with one copy. That no damage is known of that one is not enough, since a follower reads little.
 
 // groupEra is a group in one of its eras.
 type groupEra struct {
@@ -61,9 +61,9 @@ func (q *request) recovering(g *groupView) bool {
 func (q *request) survivor(g *groupView, newest uint64) (uint64, error) {
 	const choose = "name the node whose copy is to be kept: recover_group %d NODE, or keep=NODE"
 	names := q.Names()
-	holders := slices.DeleteFunc(g.sorted(names), func(node uint64) bool { return !g.members[node].holds() || g.members[node].state == "down" })
+	holders := g.holders(names)
 	if name := q.HTTP.URL.Query().Get("keep"); name != "" {
-		if n, is := q.Named(name); is && slices.Contains(holders, n.ID) {
+		if n, is := q.Named(name); is && (slices.Contains(holders, n.ID) || n.ID == g.runningReserve()) {
 			return n.ID, nil
 		}
 		return 0, fmt.Errorf("%s is no running node with a copy of group %d", name, g.id)
@@ -71,14 +71,12 @@ func (q *request) survivor(g *groupView, newest uint64) (uint64, error) {
 	if len(holders) == 1 {
 		return newest, nil
 	}
-	newestFirst := func(a, b uint64) int { return compareLogs(&g.members[b].GroupMember, &g.members[a].GroupMember) }
-	slices.SortStableFunc(holders, newestFirst)
 	for _, node := range holders {
 		switch found, err := q.readCopy(g, node); {
 		case err != nil:
 			return 0, fmt.Errorf("%s has the newest copy, and %s has not checked its own for damage in time. Try again, or "+choose, names(newest), names(node), g.id)
 		case found.Damaged || !found.Open:
-		case newestFirst(newest, node) == 0:
+		case g.newestFirst(newest, node) == 0:
 			return node, nil
 		default:
 			return 0, fmt.Errorf("the copy on %s, up to entry %d, is damaged; that on %s, up to entry %d, is intact but older. Save their data directories, then "+choose,
@@ -86,4 +84,33 @@ func (q *request) survivor(g *groupView, newest uint64) (uint64, error) {
 		}
 	}
 	return newest, nil
+}
+
+// holders returns the running nodes that have a copy of the current era, the newest first.
+func (g *groupView) holders(names func(uint64) string) []uint64 {
+	list := slices.DeleteFunc(g.sorted(names), func(node uint64) bool { return !g.members[node].holds() || g.members[node].state == "down" })
+	slices.SortStableFunc(list, g.newestFirst)
+	return list
+}
+
+func (g *groupView) newestFirst(a, b uint64) int {
+	return compareLogs(&g.members[b].GroupMember, &g.members[a].GroupMember)
+}
+
+// reserveFor returns the node with the newest copy besides that of survivor; 0 if there is none.
+func (g *groupView) reserveFor(survivor uint64, names func(uint64) string) uint64 {
+	for _, node := range append(g.holders(names), g.wanted.Reserve) {
+		if node != survivor {
+			return node
+		}
+	}
+	return 0
+}
+
+// runningReserve returns the node that has a copy in reserve, if it runs; otherwise 0.
+func (g *groupView) runningReserve() uint64 {
+	if m := g.members[g.wanted.Reserve]; m == nil || m.state == "down" || m.answers {
+		return 0
+	}
+	return g.wanted.Reserve
 }

@@ -54,3 +54,23 @@ func TestAKeptCopyThatCannotBeOpenedIsGivenUp(t *testing.T) {
 		}
 	}
 }
+
+// TestTheReserveFollowsAKeptCopyThatIsLost, and no other.
+func TestTheReserveFollowsAKeptCopyThatIsLost(t *testing.T) {
+	const reserve = "would go on with what n3 has, from before the last recovery, and without n2"
+	for name, c := range map[string]struct {
+		scene
+		recover, giveUp string
+	}{
+		"it is down":        {scene{down: []uint64{2}}, reserve, "n3 has a copy"},
+		"it is damaged":     {scene{found: map[uint64]error{2: oplog.ErrDamaged}}, reserve, "n3 has a copy"},
+		"it is yet to open": {scene{}, "", "goes on with what n2 has"},
+		"both are down":     {scene{down: []uint64{2, 3}}, "n2, n3 is down", "would begin anew"},
+	} {
+		c.wish = cluster.GroupWish{Members: []uint64{2}, Alone: 2, Era: 1, Kept: 2, Reserve: 3}
+		q := c.request(t)
+		if a, b := refusal(q.recoverGroup()), refusal(q.giveUpGroup()); !strings.Contains(a, c.recover) || !strings.Contains(b, c.giveUp) {
+			t.Errorf("%s: %q, %q", name, a, b)
+		}
+	}
+}

@@ -361,7 +361,7 @@ func (n *Node) arrange(v *membership.View) {
 func layout(v *membership.View) map[uint64]broker.Placement {
 	groups := map[uint64]broker.Placement{}
 	for id, g := range v.Groups {
-		groups[id] = broker.Placement{Members: g.Members, First: g.First, From: g.From, Former: g.Former, Size: g.Size, Era: g.Era, Kept: g.Kept}
+		groups[id] = broker.Placement{Members: g.Members, First: g.First, From: g.From, Former: g.Former, Size: g.Size, Era: g.Era, Kept: g.Kept, Reserve: g.Reserve}
 	}
 	return groups
 }

@@ -459,7 +459,7 @@ func (n *Node) wanted() map[uint64]cluster.GroupWish {
 	groups := map[uint64]cluster.GroupWish{}
 	for id, g := range v.Groups {
 		size := cmp.Or(g.Size, n.size(0))
-		wish := cluster.GroupWish{Members: g.Members, Former: g.Former, Size: size, Reachable: placement.Reachable(size, holders), Alone: g.From, Era: g.Era, Kept: g.Kept}
+		wish := cluster.GroupWish{Members: g.Members, Former: g.Former, Size: size, Reachable: placement.Reachable(size, holders), Alone: g.From, Era: g.Era, Kept: g.Kept, Reserve: g.Reserve}
 		if len(g.Members) == 1 && wish.Alone == 0 {
 			wish.Alone = g.Members[0]
 		}

@@ -10,7 +10,7 @@ import (
 
 // renew starts a new era of a group that has lost its majority: with the data of one node, or, if survivor is 0, empty on live nodes. No
 // node in lost may be alive or reachable, and the group must still be in era.
-func (n *Node) renew(ctx context.Context, group, era, survivor uint64, lost []uint64) error {
+func (n *Node) renew(ctx context.Context, group, era, survivor, reserve uint64, lost []uint64) error {
 	v := n.registry.View()
 	if v.Groups[group].Era != era {
 		return fmt.Errorf("group %d has just begun anew: look again", group)
@@ -26,7 +26,7 @@ func (n *Node) renew(ctx context.Context, group, era, survivor uint64, lost []ui
 			return fmt.Errorf("there is no running node on which group %d could begin anew", group)
 		}
 	}
-	if err := n.registry.Renew(ctx, v, group, survivor, first, lost); err != nil {
+	if err := n.registry.RenewWithReserve(ctx, v, group, survivor, reserve, first, lost); err != nil {
 		return err
 	}
 	what := "a group that has lost most of its members is to go on with what one node has: confirmed messages that only the others had are lost"

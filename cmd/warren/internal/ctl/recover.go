@@ -48,6 +48,9 @@ func (r *recovered) line() string {
 	if r.Already {
 		return fmt.Sprintf("group %d goes on with what %s has already", r.Group, r.Kept)
 	}
+	if r.Last == 0 { // a copy in reserve is closed, and reports no entries
+		return fmt.Sprintf("group %d goes on with what %s has", r.Group, r.Kept)
+	}
 	return fmt.Sprintf("group %d goes on with what %s has, up to entry %d, without %s", r.Group, r.Kept, r.Last, strings.Join(r.Lost, ", "))
 }
 
