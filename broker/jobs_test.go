@@ -45,8 +45,8 @@ func (p *payer) try(user, method, path, body string) (status int, data []byte) {
 }
 
 // startMover has the user ann, who may do everything in the vhosts a and b. Each has the queues from and to, and a's from holds one message.
-func startMover(t *testing.T, headers string) *payer {
-	p := startPayer(t)
+func startMover(t *testing.T, headers string, change ...func(*broker.Config)) *payer {
+	p := startPayer(t, change...)
 	p.call("guest", "PUT", "/users/ann", `{"password":"ann","tags":"management"}`)
 	for _, vhost := range []string{"a", "b"} {
 		p.call("guest", "PUT", "/vhosts/"+vhost, "")

@@ -1,9 +1,13 @@
 package broker_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"testing"
+
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/auth"
 )
 
 const oneWithoutTarget = "0 map[nowhere_to_go:1]"
@@ -40,6 +44,37 @@ func TestAJobLeavesMessagesIfANamesakeLacksPermission(t *testing.T) {
 		release()
 		if got := p.outcome(job); got != oneForbidden {
 			t.Errorf("%s: %s", path, got)
+		}
+	}
+}
+
+// noTopics is a back end whose users may do everything but publish to topics.
+type noTopics struct{}
+
+func (noTopics) Name() string { return "no topics" }
+
+func (noTopics) Login(_ context.Context, c *auth.Credentials) (*auth.Account, error) {
+	return &auth.Account{Name: c.User, Tags: []string{"management"}, Check: func(_ context.Context, q auth.Question) error {
+		if q.Resource == "topic" {
+			return auth.ErrRefused
+		}
+		return nil
+	}}, nil
+}
+
+// TestAJobLeavesWhatItsBackEndWasNotAskedAbout: a permission for a name covers a new target of that name, but no topics.
+func TestAJobLeavesWhatItsBackEndWasNotAskedAbout(t *testing.T) {
+	for kind, want := range map[string]string{"direct": oneMoved, "topic": oneForbidden} {
+		p := startMover(t, "{}", func(c *broker.Config) { c.Logins.Chain = []auth.Step{{Who: auth.Internal}, {Who: noTopics{}}} })
+		release := p.holdJobs()
+		p.call("guest", "PUT", "/exchanges/a/x", `{"type":"direct"}`)
+		job := p.move("stranger", `{"to":{"exchange":"x","routing_key":"k"}}`)
+		p.call("guest", "DELETE", "/exchanges/a/x", "")
+		p.call("guest", "PUT", "/exchanges/a/x", `{"type":"`+kind+`"}`)
+		p.call("guest", "POST", "/bindings/a/e/x/q/to", `{"routing_key":"k"}`)
+		release()
+		if got := p.outcome(job); got != want {
+			t.Errorf("%s: %s", kind, got)
 		}
 	}
 }

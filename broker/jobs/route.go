@@ -94,7 +94,7 @@ func (r *router) toQueue(v *topology.VHost, name string, to *queue.Target) bool 
 
 func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.Message, to *queue.Target) bool {
 	x := v.Exchange(name)
-	if x != nil && x.Internal {
+	if x != nil && (x.Internal || x.Type == "topic" && r.task.NoTopic) {
 		return r.forbid()
 	}
 	want := routing.NewMessage(key, m.Props)

@@ -14,6 +14,7 @@ import (
 type Task struct {
 	User     string   `json:"user"`               // the requester
 	Checked  bool     `json:"checked,omitempty"`  // the user's permissions are not in the Catalog: they were checked when the job began
+	NoTopic  bool     `json:"no_topic,omitempty"` // the target was no topic exchange then, so no routing key was checked
 	Match    string   `json:"match,omitempty"`    // in the syntax of browse.Parse; empty matches everything
 	Messages []string `json:"messages,omitempty"` // only these, by name, in queue order
 	To       To       `json:"to"`

@@ -170,6 +170,7 @@ func (q *request) mayPublish(x *topology.Exchange, task *jobs.Task) error {
 		return q.checkPerMessageTargets(task, `with which routing key messages are to go: "to": {"exchange": "...", "routing_key": "..."}`)
 	}
 	if x.Type != "topic" {
+		task.NoTopic = task.Checked && !q.Principal.IsOperator()
 		return nil
 	}
 	return unauthorised(q.Principal.AuthorizeTopic(q.Catalog, x.VHost, topology.Write, x.Name, *key))
