@@ -134,14 +134,23 @@ func answerOfQueue(g *group.Group, asked []byte, done func([]byte, bool), say fu
 }
 
 // releaseRequest asks whether a group no longer needs a member. The body is the member's node (8 bytes), the newest term it knows (8
-// bytes), and 1 if the member is closed. The answer is 1 or 0.
-func releaseRequest(id, node, term uint64, closed bool) peers.Request {
+// bytes), 1 if the member is closed, and its era (8 bytes) unless that is 0. The answer is 1 or 0.
+func releaseRequest(id, node, era, term uint64, closed bool) peers.Request {
 	le := binary.LittleEndian
-	return peers.Request{Kind: peers.Release, Group: id, Body: append(le.AppendUint64(le.AppendUint64(nil, node), term), yesOrNo(closed)...)}
+	body := append(le.AppendUint64(le.AppendUint64(nil, node), term), yesOrNo(closed)...)
+	if era != 0 {
+		body = le.AppendUint64(body, era)
+	}
+	return peers.Request{Kind: peers.Release, Group: id, Body: body}
 }
 
+// answerRelease leaves a request from another era to the leader of that era. Before format.V3, requests name none.
 func (b *Broker) answerRelease(of *group.Group, asked []byte, done func([]byte, bool)) {
-	if len(asked) != 17 {
+	era, named := uint64(0), !b.config.old()
+	if len(asked) == 25 {
+		asked, era, named = asked[:17], binary.LittleEndian.Uint64(asked[17:]), true
+	}
+	if len(asked) != 17 || named && era != b.config.Cluster.member().Era(of.ID) {
 		done(nil, false)
 		return
 	}

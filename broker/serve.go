@@ -5,6 +5,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/cluster/copies"
+	"github.com/warrenmq/warren/store/format"
 )
 
 // The broker serves the groups of which copies.Copies has a copy on this node.
@@ -59,5 +60,9 @@ func (g *groups) Renewed(id uint64) { g.links.Renewed(id) }
 
 // Release implements copies.Groups.
 func (g *groups) Release(id, term uint64, closed bool, done func(free bool)) {
-	g.links.AskLeader(releaseRequest(id, g.node, term, closed), func(said []byte, err error) { done(err == nil && len(said) == 1 && said[0] == 1) })
+	var era uint64
+	if g.links.Upgrade.Format() >= format.V3 {
+		era = max(g.copies.Layout().Of(id).Era, g.copies.Member.StoredEra(id)) // damage may hide the one, and a restored etcd lack the other
+	}
+	g.links.AskLeader(releaseRequest(id, g.node, era, term, closed), func(said []byte, err error) { done(err == nil && len(said) == 1 && said[0] == 1) })
 }
