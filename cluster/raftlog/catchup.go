@@ -9,7 +9,12 @@ import "go.etcd.io/raft/v3/raftpb"
 const readMax = 2 << 20
 
 // hasReadEnough reports whether the round may read no more. A nil round has no limit.
-func (r *round) hasReadEnough() bool { return r != nil && r.read >= readMax }
+func (r *round) hasReadEnough() bool {
+	return r != nil && (r.read >= readMax || r.read > 0 && r.late())
+}
+
+// late reports whether a tick waits for a round that reads. On a slow disk, readMax would take longer than an election timeout.
+func (r *round) late() bool { return r != nil && r.ticksDue.Load() > 0 }
 
 // needsDiskRead reports whether raft would answer a message with entries from the disk. It must wait for a round that may still read:
 // if it is the last response, nothing else would ask for more before the next heartbeat.
@@ -21,7 +26,7 @@ func (m *member) needsDiskRead(message *raftpb.Message) bool {
 // limitReads counts what f reads from the disk against the round. Beyond the limit raft gets no entries, which it tolerates only when it
 // wants them for other members.
 func (m *member) limitReads(r *round, f func()) {
-	m.log.round = r
+	m.log.round, r.ticksDue = r, &m.worker.standIn.due
 	f()
 	m.log.round = nil
 }

@@ -25,6 +25,16 @@ func behindBy(t *testing.T, bytes, size int) *play {
 	return p
 }
 
+// gatherAnswers has the third member answer what it was sent. The answers wait for the leader's next round.
+func (p *play) gatherAnswers() {
+	s := p.stage
+	must(p.t, s.carry(1, 3, 1<<20))
+	for _, answers := range s.link(3, 1).messages {
+		s.actors[1].host.Receive(3, answers)
+	}
+	s.link(3, 1).messages = nil
+}
+
 // TestCatchingUpLeavesRoomForOthers: however many answers of a member that lags wait, a round reads little for it.
 func TestCatchingUpLeavesRoomForOthers(t *testing.T) {
 	p := behindBy(t, 72<<20, 1<<20)
@@ -32,11 +42,7 @@ func TestCatchingUpLeavesRoomForOthers(t *testing.T) {
 	for len(appends(s.link(1, 3).messages)) < 20 {
 		must(t, errors.Join(leader.tick(), s.carry(1, 2, 1<<20), s.carry(2, 1, 1<<20), s.carry(1, 3, 1<<20), s.carry(3, 1, 1<<20)))
 	}
-	must(t, s.carry(1, 3, 1<<20))
-	for _, answers := range s.link(3, 1).messages {
-		leader.host.Receive(3, answers)
-	}
-	s.link(3, 1).messages = nil
+	p.gatherAnswers()
 	leader.member.worker.pass(&inboxBatch{})
 	if sent := len(appends(s.link(1, 3).messages)); sent == 0 || sent > 4 {
 		t.Errorf("%d MiB are sent in one round", sent)
@@ -60,11 +66,7 @@ func TestNoRoundReadsAWholeWindow(t *testing.T) {
 		if seq > 130 {
 			t.Fatalf("it does not catch up:\n%s", p.status())
 		}
-		must(t, s.carry(1, 3, 1<<20))
-		for _, answers := range s.link(3, 1).messages {
-			leader.host.Receive(3, answers)
-		}
-		s.link(3, 1).messages = nil
+		p.gatherAnswers()
 		if seq%2 == 0 {
 			must(t, leader.member.Propose(oplog.Batch{From: oplog.Origin{Session: seq, Seq: 1}, Data: []byte("batch")}))
 		}
@@ -100,4 +102,30 @@ func TestAMemberThatTakesNothingCostsLittle(t *testing.T) {
 			must(t, p.stage.end())
 		})
 	}
+}
+
+// TestSlowReadsDoNotKeepTheTicksWaiting: a round ends with the entry that it was reading when a tick came. The member still catches up.
+func TestSlowReadsDoNotKeepTheTicksWaiting(t *testing.T) {
+	const size = 100 << 10
+	p := behindBy(t, recentBytes+2*readMax, size)
+	s, leader := p.stage, p.stage.actors[1]
+	log, due := leader.member.log, &leader.member.worker.standIn.due
+	for range heartbeatTicks {
+		must(t, leader.tick())
+	}
+	due.Store(1) // as if each read took a tick
+	for trips := 0; s.actors[3].member.log.last < log.last; trips++ {
+		if trips > 100 {
+			t.Fatalf("it does not catch up:\n%s", p.status())
+		}
+		p.gatherAnswers()
+		for more := true; more; {
+			before := log.read
+			if more = leader.pass(); log.read-before >= 2*size {
+				t.Fatalf("a round reads %d entries", (log.read-before)/size)
+			}
+		}
+	}
+	due.Store(0)
+	must(t, errors.Join(p.run(2), s.end()))
 }

@@ -241,7 +241,7 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		if l.round.hasReadEnough() {
 			return nil, nil
 		}
-		err := l.entries.Range(lo, min(hi, first), func(e entries.Entry) bool { return add(l.noteRead(toRaft(e), maxSize)) })
+		err := l.entries.Range(lo, min(hi, first), func(e entries.Entry) bool { return add(l.noteRead(toRaft(e), maxSize)) && !l.round.late() })
 		l.countRead(size)
 		if err != nil {
 			return nil, l.readError(lo+uint64(len(list)), err)
@@ -279,6 +279,8 @@ func (l *raftLog) Term(i uint64) (uint64, error) {
 		return l.head.Term, nil
 	case i >= l.recentFirst():
 		return l.recent[i-l.recentFirst()].GetTerm(), nil
+	case l.reread.last().GetIndex() == i:
+		return l.reread.last().GetTerm(), nil
 	case i == l.reread.index:
 		return l.reread.term, nil
 	}

@@ -42,6 +42,14 @@ func (r *reread) repeated(lo, hi, maxSize uint64) []*raftpb.Entry {
 	return r.full
 }
 
+// last returns the last entry of the last full message, whose term the next message needs; nil if there is none.
+func (r *reread) last() *raftpb.Entry {
+	if len(r.full) == 0 {
+		return nil
+	}
+	return r.full[len(r.full)-1]
+}
+
 // oversize returns the held entry if lo <= index < hi and it exceeds maxSize, otherwise nil.
 func (r *reread) oversize(lo, hi, maxSize uint64) *raftpb.Entry {
 	if uint64(len(r.entry.GetData())) <= maxSize || r.entry.GetIndex() < lo || r.entry.GetIndex() >= hi {

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
@@ -84,12 +85,13 @@ func (w *worker) stop() {
 
 // round collects the writes and messages of one pass over the dirty groups.
 type round struct {
-	batch   *pebble.Batch
-	answers []step
-	touched []*member
-	synced  bool // the batch must be synced
-	out     outbox
-	read    uint64 // bytes of entries that were read from the disk for other members
+	batch    *pebble.Batch
+	answers  []step
+	touched  []*member
+	synced   bool // the batch must be synced
+	out      outbox
+	read     uint64         // bytes of entries that were read from the disk for other members
+	ticksDue *atomic.Uint64 // set before such a read
 }
 
 // send queues a message for another member.
