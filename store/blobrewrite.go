@@ -53,6 +53,9 @@ func (d *disk) listen(l *pebble.EventListener, say func(format string, args ...a
 	}
 }
 
+// RewritesBlobs reports whether blob files that are partly garbage are rewritten. That ends when damage is met.
+func (s *Store) RewritesBlobs() bool { return !s.disk.blobs.damaged.Load() }
+
 // mayCreate returns an error for a new blob file if the file that it replaces is damaged. Pebble does not reveal which file that is, so all
 // files being rewritten are checked: they are few.
 func (d *disk) mayCreate(name string) error {

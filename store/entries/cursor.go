@@ -43,7 +43,10 @@ func (c *Cursor) seek(index uint64) (e Entry, found bool) {
 			return e, false
 		}
 	}
-	e, err = c.of.seek(c.it, index)
+	if c.of.seek(c.it, index) != nil {
+		return e, false
+	}
+	e, _, err = entryAt(c.it)
 	return e, err == nil
 }
 

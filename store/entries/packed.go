@@ -85,11 +85,7 @@ func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (le
 			bug("group %d: entry %d is none of %d to %d", s.group, index, next, to)
 		}
 		s.removeBetween(b, next, index)
-		e, err := s.seek(it, index)
-		if err != nil {
-			return 0, err
-		}
-		kept, err := s.packOne(b, &e, oplog.Merge(spans[:n]))
+		kept, err := s.packOne(b, it, index, oplog.Merge(spans[:n]))
 		if err != nil {
 			return 0, err
 		}
@@ -116,32 +112,49 @@ func (s *Store) removeBetween(b *pebble.Batch, from, to uint64) {
 	}
 }
 
-// seek is Get for entries that are read in order. The data is borrowed until the iterator moves.
+// seek moves an iterator to an entry, without reading its data.
 //
 // An absent entry is no damage here. Entries are freed by the machine's newest state, not by the snapshot's, so a machine that replays its
 // log or catches up may still take them for live.
-func (s *Store) seek(it *pebble.Iterator, index uint64) (Entry, error) {
+func (s *Store) seek(it *pebble.Iterator, index uint64) error {
 	key := s.generation.Entry(nil, index)
 	if !it.SeekGE(key) || !bytes.Equal(it.Key(), key) {
-		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, cmp.Or(store.Explain(it.Error()), oplog.ErrGone))
+		return fmt.Errorf("group %d, entry %d: %w", s.group, index, cmp.Or(store.Explain(it.Error()), oplog.ErrGone))
 	}
-	e, _, err := entryAt(it)
-	if err != nil {
-		return e, fmt.Errorf("group %d, entry %d: %w", s.group, index, err)
-	}
-	return e, nil
+	return nil
 }
 
-// packOne rewrites one entry, unless that would save no space.
-func (s *Store) packOne(b *pebble.Batch, e *Entry, spans []oplog.Span) (kept int, err error) {
-	index := e.Index
-	size := packedHead
+// savedShare: an entry is rewritten only if that saves more than 1/savedShare of it. With a large message it would save a few bytes.
+const savedShare = 64
+
+// worthRewriting reports whether to replace data of one size by data of another. If the store cannot rewrite blob files, an entry that
+// stays would pin its whole file.
+func (s *Store) worthRewriting(stored, size int) bool {
+	return stored-size > stored/savedShare || size < stored && !s.store.RewritesBlobs()
+}
+
+// packOne rewrites one entry. If that would save too little, its data is not even read.
+func (s *Store) packOne(b *pebble.Batch, it *pebble.Iterator, index uint64, spans []oplog.Span) (kept int, err error) {
+	if err := s.seek(it, index); err != nil {
+		return 0, err
+	}
+	size, value := packedHead, it.LazyValue()
 	for _, span := range spans {
 		size += stretchOnDisk + int(span.Length)
 	}
-	if size >= len(e.Data) {
-		return Footprint(len(e.Data)), nil
+	if stored := value.Len() - entryHead; stored >= 0 && !s.worthRewriting(stored, size) {
+		return Footprint(stored), nil
 	}
+	e, _, err := entryAt(it)
+	if err != nil {
+		return 0, fmt.Errorf("group %d, entry %d: %w", s.group, index, err)
+	}
+	return s.rewrite(b, &e, spans, size)
+}
+
+// rewrite replaces an entry with a packed one, whose data has this size.
+func (s *Store) rewrite(b *pebble.Batch, e *Entry, spans []oplog.Span, size int) (kept int, err error) {
+	index := e.Index
 	have, err := s.open(e)
 	if err != nil {
 		return 0, err

@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"bytes"
 	"errors"
 	"testing"
 
@@ -39,6 +40,29 @@ func TestPackingLeavesFewRangeDeletions(t *testing.T) {
 			if stays := index%every == 0 && index < count || index > count; stays && err != nil || !stays && !errors.Is(err, pebble.ErrNotFound) {
 				t.Fatalf("one of %d entries lives: entry %d: %v", every, index, err)
 			}
+		}
+	}
+}
+
+// TestPackingDoesNotCopyALargeMessageForItsHeader, whether it is still in the memtable or in a blob file.
+func TestPackingDoesNotCopyALargeMessageForItsHeader(t *testing.T) {
+	const size, header = 100_000, 60
+	for _, flushed := range []bool{false, true} {
+		s, _ := open(t)
+		all := s.fill(1, 3, 3, size)
+		if flushed {
+			must(t, s.store.DB.Flush())
+		}
+		live := []oplog.Span{{Index: 1, Offset: header, Length: size - header}, {Index: 3, Length: size * 9 / 10}}
+		s.write(func(b *pebble.Batch) {
+			left, err := s.PackTo(b, 1, 3, live)
+			must(t, err)
+			if want := Footprint(size) + Footprint(packedHead+stretchOnDisk+size*9/10); left != int64(want) || b.Len() > size {
+				t.Errorf("flushed %v: %d bytes are written, and %d left instead of %d", flushed, b.Len(), left, want)
+			}
+		})
+		if e, err := s.Get(1); err != nil || !bytes.Equal(e.Data, all[1]) {
+			t.Errorf("flushed %v: the entry has changed: %v", flushed, err)
 		}
 	}
 }
