@@ -103,6 +103,9 @@ func (c *Copies) giveUp(l *Layout) {
 func (c *Copies) needed(l *Layout) (needed bool) {
 	damage, moving := c.Damage(), false
 	for _, id := range l.IDs {
+		if l.Holds(id, c.Node) && c.inReserve(id, l) { // it cannot be given up together with the others
+			return true
+		}
 		members := len(l.Of(id).Members)
 		if !l.Holds(id, c.Node) || members >= 3 {
 			continue

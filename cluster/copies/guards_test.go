@@ -92,3 +92,15 @@ func TestACopyInReserveIsOnlyClosed(t *testing.T) {
 		n.did(want...)
 	}
 }
+
+// TestANodeGivesUpNothingWhileItsReserveIsAwaited: it could not finish, and its other groups would lack a copy for that long.
+func TestANodeGivesUpNothingWhileItsReserveIsAwaited(t *testing.T) {
+	n := newNode(t, nil)
+	n.stuck, n.served[1], n.stored[2], n.free[1], n.free[2] = errors.New("it stays"), nil, nil, true, true
+	for _, reserve := range []uint64{1, 0} {
+		n.pass(map[uint64]Place{1: three, 2: {Members: three.Members, Era: 1, Kept: 2, Reserve: reserve}}, 20)
+		if ends := reserve == 0; n.copies.given[1] != ends || n.copies.left != ends {
+			t.Errorf("reserve %d: done was %q", reserve, n.done)
+		}
+	}
+}
