@@ -103,6 +103,10 @@ func (n *Node) awaitDispensable(ctx context.Context, node uint64, voters map[uin
 func dispensable(v *membership.View, node uint64, voters map[uint64][]uint64) error {
 	for _, id := range slices.Sorted(maps.Keys(v.Groups)) {
 		g := v.Groups[id]
+		if g.Reserve == node && !v.Alive[g.Kept] {
+			return fmt.Errorf("this node may have the last copy of group %d: start %s or, if that is lost, start this node and run recover_group",
+				id, v.Nodes[g.Kept].Name)
+		}
 		mayVote := voters == nil && slices.Contains(g.Former, node) // it has not run, so it does not know how far the move is
 		if mayVote || g.From == node || needs(v, g.Members, node) || needs(v, g.Voters, node) || needs(v, voters[id], node) {
 			return fmt.Errorf("group %d would lose its only copy or its majority with this node: start it and any node that is down, "+

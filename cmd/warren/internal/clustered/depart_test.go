@@ -18,3 +18,16 @@ func TestATargetDoesNotStandInForAVoterThatLeaves(t *testing.T) {
 		}
 	}
 }
+
+// TestAReserveIsNotResetWhileTheKeptNodeIsDown: it may be the last copy.
+func TestAReserveIsNotResetWhileTheKeptNodeIsDown(t *testing.T) {
+	for _, keptRuns := range []bool{false, true} {
+		v := &membership.View{
+			Alive:  map[uint64]bool{1: keptRuns},
+			Groups: map[uint64]membership.Group{1: {Members: []uint64{1}, Era: 1, Kept: 1, Reserve: 2}},
+		}
+		if err := dispensable(v, 2, nil); (err == nil) != keptRuns {
+			t.Errorf("the kept node runs: %v; %v", keptRuns, err)
+		}
+	}
+}
