@@ -129,15 +129,18 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 	}
 	g.term = newest
 	if len(best.Voters) == 0 { // the targets of a move have received nothing yet
-		g.addSources(alive)
+		g.addSources(alive, append([]uint64{wanted.Alone}, wanted.Former...)...)
+	}
+	if g.leader == 0 {
+		g.addSources(alive, wanted.Reserve)
 	}
 	g.classify(&best, alive)
 	return g
 }
 
-// addSources adds the nodes that the group is moving away from, and its reserve, unless they have left the cluster.
-func (g *groupView) addSources(alive map[uint64]bool) {
-	for _, node := range append([]uint64{g.wanted.Alone, g.wanted.Reserve}, g.wanted.Former...) {
+// addSources adds nodes that may have a copy without being members, unless they have left the cluster.
+func (g *groupView) addSources(alive map[uint64]bool, nodes ...uint64) {
+	for _, node := range nodes {
 		if _, known := alive[node]; known && g.members[node] == nil {
 			g.members[node] = &memberView{state: "absent"}
 		}

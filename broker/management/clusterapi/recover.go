@@ -94,6 +94,8 @@ func (g *groupView) lossComplaint(of, refused string, names func(uint64) string)
 	what, do := of+" has lost most of its members", fmt.Sprintf("warren ctl recover_group %d lets it go on with what %s has", g.id, names(l.best))
 	if l.best == 0 {
 		what, do = of+" has lost everything that was stored of it", fmt.Sprintf("warren ctl give_up_group %d lets it begin anew with nothing", g.id)
+	} else if l.best == g.runningReserve() {
+		do += " from before the last recovery"
 	}
 	if l.best == 0 && l.words != "" { // the members that are down may have all of it
 		what = of + " is stored only on nodes that are down"
@@ -129,7 +131,10 @@ func (q *request) lostGroup() (g *groupView, l loss, done api.Object, err error)
 	if q.recovering(g) {
 		return g, l, api.Object{"group": g.id, "kept": names(g.wanted.Kept), "already": true}, nil
 	}
-	if before[g.id].Era != g.wanted.Era || g.ahead { // the view may show nothing of the newest era
+	if g.ahead { // the first release never records an era that etcd has lost
+		return nil, l, nil, api.BadRequest(fmt.Sprintf("a node knows of a later recovery of group %d than etcd: look again. If this lasts, upgrade all nodes", g.id))
+	}
+	if before[g.id].Era != g.wanted.Era { // the view may show nothing of the newest era
 		return nil, l, nil, api.BadRequest(fmt.Sprintf("group %d has just begun anew: look again", g.id))
 	}
 	l, err = g.loss(names)
@@ -166,7 +171,11 @@ func (q *request) recoverGroup() (*api.Answer, error) {
 	if err := q.Nodes.Renew(q.Context(), g.id, g.wanted.Era, survivor, g.reserveFor(survivor, names), l.gone); err != nil {
 		return nil, api.Wrong(err)
 	}
-	return api.OK(api.Object{"group": g.id, "kept": kept, "last": last, "lost": named(names, l.gone), "already": false})
+	said := api.Object{"group": g.id, "kept": kept, "last": last, "lost": named(names, l.gone), "already": false}
+	if survivor == g.runningReserve() {
+		said["reserve"] = true
+	}
+	return api.OK(said)
 }
 
 // giveUpGroup restarts a group that has no surviving copy as an empty group.

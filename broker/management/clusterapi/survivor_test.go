@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -71,6 +72,33 @@ func TestTheReserveFollowsAKeptCopyThatIsLost(t *testing.T) {
 		q := c.request(t)
 		if a, b := refusal(q.recoverGroup()), refusal(q.giveUpGroup()); !strings.Contains(a, c.recover) || !strings.Contains(b, c.giveUp) {
 			t.Errorf("%s: %q, %q", name, a, b)
+		}
+	}
+}
+
+// TestARecoveryFromTheReserveSaysSo, in the doctor's advice and in its answer: it loses all that was confirmed since the last one.
+func TestARecoveryFromTheReserveSaysSo(t *testing.T) {
+	q := scene{down: []uint64{2}, wish: cluster.GroupWish{Members: []uint64{2}, Alone: 2, Era: 1, Kept: 2, Reserve: 3}}.request(t)
+	if c, _ := q.groupViews(t.Context())[0].lossComplaint("it", "", q.Names()); !strings.Contains(fmt.Sprint(c), "before the last recovery") {
+		t.Errorf("the doctor says %v", c)
+	}
+	q.HTTP.URL.RawQuery = "force=true"
+	q.Nodes.Renew = func(context.Context, uint64, uint64, uint64, uint64, []uint64) error { return nil }
+	if said, err := q.recoverGroup(); !strings.Contains(fmt.Sprint(said), "reserve:true") {
+		t.Errorf("%v, %v", said, err)
+	}
+}
+
+// TestTheReserveCanBeNamed, though it is no member, and a learner has received a copy, which may be damaged.
+func TestTheReserveCanBeNamed(t *testing.T) {
+	q := scene{
+		down: []uint64{2}, said: map[uint64]cluster.GroupMember{1: {Era: 1, Term: 2, Voters: []uint64{2}, Learners: []uint64{1}}},
+		wish: cluster.GroupWish{Members: []uint64{1, 2}, Alone: 2, Era: 1, Kept: 2, Reserve: 3},
+	}.request(t)
+	for query, want := range map[string]string{"": "what n1 has", "keep=n3": "what n3 has"} {
+		q.HTTP.URL.RawQuery = query
+		if said := refusal(q.recoverGroup()); !strings.Contains(said, want) {
+			t.Errorf("%q: %q", query, said)
 		}
 	}
 }

@@ -41,6 +41,7 @@ type recovered struct {
 	Last    uint64   `json:"last"`
 	Lost    []string `json:"lost"`
 	Already bool     `json:"already"`
+	Reserve bool     `json:"reserve,omitempty"`
 }
 
 // line describes the result.
@@ -48,8 +49,8 @@ func (r *recovered) line() string {
 	if r.Already {
 		return fmt.Sprintf("group %d goes on with what %s has already", r.Group, r.Kept)
 	}
-	if r.Last == 0 { // a copy in reserve is closed, and reports no entries
-		return fmt.Sprintf("group %d goes on with what %s has", r.Group, r.Kept)
+	if r.Reserve {
+		return fmt.Sprintf("group %d goes on with what %s has from before the last recovery: all messages confirmed since are lost", r.Group, r.Kept)
 	}
 	return fmt.Sprintf("group %d goes on with what %s has, up to entry %d, without %s", r.Group, r.Kept, r.Last, strings.Join(r.Lost, ", "))
 }
