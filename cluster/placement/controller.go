@@ -139,8 +139,8 @@ func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64
 	return done
 }
 
-// reserveSilence is how long a new member may be silent before the reserve stops waiting for it.
-const reserveSilence = time.Minute
+// reservePatience is how long a new member may be silent, or fail to take its copy, before the reserve stops waiting for it.
+const reservePatience = time.Minute
 
 // keepsReserve reports whether a recovered group that has a leader is to keep its reserve. It does until it has a second voter, unless it
 // is not going to have one, or only the reserve's node can become one.
@@ -150,7 +150,7 @@ func keepsReserve(v *membership.View, g *membership.Group, s *raftlog.Status) bo
 	}
 	others := except(except(g.Members, s.Leader), g.Reserve)
 	for _, p := range s.Peers {
-		if p.Silent >= reserveSilence {
+		if max(p.Silent, p.Failing) >= reservePatience {
 			others = except(others, p.Node)
 		}
 	}

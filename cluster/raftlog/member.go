@@ -93,6 +93,8 @@ type member struct {
 	unannouncedTerm uint64 // term in which it leads, until the machine is notified; then 0
 	refuses         error  // damage for which proposals are rejected
 	partialDamage   error  // damage despite which the group keeps serving
+
+	failed map[uint64]failures // by node. owner: worker
 }
 
 // openMember restores a member from the disk.
@@ -101,7 +103,7 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 		host: h, worker: w, group: group, logger: h.Logger.With().Uint64("group", group).Logger(),
 		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, nextBeat: map[uint64]uint64{}, feeds: map[uint64]feed{}, serves: map[uint64]bool{},
 		excused: map[uint64]uint64{}, leaves: map[uint64]uint64{}, searchedFor: map[uint64]uint64{}, askedAt: map[uint64]uint64{}, sentUntil: map[uint64]uint64{},
-		gone: make(chan struct{}),
+		failed: map[uint64]failures{}, gone: make(chan struct{}),
 	}
 	s := entries.New(h.Store, group)
 	s.PartBytes = h.PartBytes

@@ -120,3 +120,19 @@ func TestAnOwnSnapshotDoesNotUndoAReceivedOne(t *testing.T) {
 		t.Error(p.status())
 	}
 }
+
+// TestALeaderKnowsForHowLongSnapshotsHaveFailed, until one arrives. One failure before a long transfer is no such time.
+func TestALeaderKnowsForHowLongSnapshotsHaveFailed(t *testing.T) {
+	p, _, _ := behindASnapshot(t)
+	s, leader := p.stage, p.stage.actors[1]
+	for i, arriving := range []int{1, 1, 1 << 30} {
+		must(t, s.carryStream(1, 3, arriving))
+		for range 2 * viewTicks {
+			must(t, errors.Join(leader.tick(), s.carry(1, 3, 100), s.carry(3, 1, 100)))
+		}
+		peers := leader.member.view.Load().Peers
+		if slices.ContainsFunc(peers, func(p Peer) bool { return p.Failing > 0 }) != (i == 1) {
+			t.Errorf("after stream %d: %+v", i, peers)
+		}
+	}
+}

@@ -12,6 +12,7 @@ type Peer struct {
 	Match   uint64        // it has the log up to here
 	State   string        // StateProbe, StateReplicate, StateSnapshot
 	Silent  time.Duration // approximate time since its last message
+	Failing time.Duration // from the first to the last of the snapshots that it has failed to take since it took one
 	Leaves  bool          // it is giving up its damaged copy
 	// Behind: it lacks entries that only the leader has retained. Another leader would have to send it a snapshot.
 	Behind bool
@@ -92,6 +93,7 @@ func (m *member) publishStatus() {
 				s.Peers = append(s.Peers, Peer{
 					Node: id, Learner: pr.IsLearner, Match: pr.Match, State: pr.State.String(), Silent: m.silent(id), Leaves: m.leaves[id] > m.worker.ticks,
 					Starting: !m.serves[id], Behind: m.needsKept(&pr), Slow: disk.slowPeer(id),
+					Failing: time.Duration(m.failed[id].last-m.failed[id].first) * tickEvery,
 				})
 			}
 		}

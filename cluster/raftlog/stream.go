@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -8,6 +9,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // A member that lacks entries that its leader has compacted is sent a snapshot and the live data, as one stream: the address (8 bytes), the
@@ -64,14 +67,26 @@ func (h *Host) stream(to uint64) {
 			m.logger.Warn().Err(err).Uint64("to", to).Msg("the group's snapshot could not be sent")
 		}
 		m.worker.call(func() {
-			if err == nil {
-				m.sentUntil[to] = m.worker.ticks + intactTicks
-			}
+			m.noteStream(to, err)
 			if !m.closed {
 				m.raft.ReportSnapshot(to, status)
 				m.worker.runRoundFor(m)
 			}
 		})
+	}
+}
+
+// failures is the ticks of the first and the last of consecutive snapshots that a member did not take.
+type failures struct{ first, last uint64 }
+
+// noteStream records the result of sending a snapshot. Faults of the sender do not count against the receiver. owner: worker
+func (m *member) noteStream(to uint64, err error) {
+	switch now := m.worker.ticks; {
+	case err == nil:
+		m.sentUntil[to] = now + intactTicks
+		delete(m.failed, to)
+	case !errors.Is(err, errStreamEnded) && !errors.Is(damage(err), oplog.ErrDamaged):
+		m.failed[to] = failures{cmp.Or(m.failed[to].first, now), now}
 	}
 }
 
