@@ -79,7 +79,7 @@ func TestTheKeptSurvivorIsLostToo(t *testing.T) {
 	l.restore(1)
 	l.tool(1, "rabbitmq-upgrade", "revive")
 	l.wait(0)
-	said, _ = l.ctl(fourth, "recover_group", "all", "--force") // some groups of three were never on n2
+	said, _ = l.ctl(fourth, "recover_group", "all", "n2", "--force") // some groups of three were never on n2
 	t.Log(said)
 	l.holds(1, len(want))
 	for _, i := range []int{0, 2, 4, 5} {

@@ -95,7 +95,7 @@ func (g *groupView) lossComplaint(of, refused string, names func(uint64) string)
 	if l.best == 0 {
 		what, do = of+" has lost everything that was stored of it", fmt.Sprintf("warren ctl give_up_group %d lets it begin anew with nothing", g.id)
 	} else if l.best == g.runningReserve() {
-		do += " from before the last recovery"
+		do = fmt.Sprintf("warren ctl recover_group %d %s lets it go on with a copy from before the last recovery", g.id, names(l.best))
 	}
 	if l.best == 0 && l.words != "" { // the members that are down may have all of it
 		what = of + " is stored only on nodes that are down"

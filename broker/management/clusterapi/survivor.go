@@ -68,6 +68,10 @@ func (q *request) survivor(g *groupView, newest uint64) (uint64, error) {
 		}
 		return 0, fmt.Errorf("%s is no running node with a copy of group %d", name, g.id)
 	}
+	if newest == g.runningReserve() { // a repeated command must not choose it while the kept node merely restarts
+		return 0, fmt.Errorf("%s has a copy from before the last recovery, without the messages confirmed since. If that of %s is lost for good, "+choose,
+			names(newest), names(g.wanted.Kept), g.id)
+	}
 	if len(holders) == 1 {
 		return newest, nil
 	}

@@ -70,6 +70,7 @@ func TestTheReserveFollowsAKeptCopyThatIsLost(t *testing.T) {
 	} {
 		c.wish = cluster.GroupWish{Members: []uint64{2}, Alone: 2, Era: 1, Kept: 2, Reserve: 3}
 		q := c.request(t)
+		q.HTTP.URL.RawQuery = "keep=n3"
 		if a, b := refusal(q.recoverGroup()), refusal(q.giveUpGroup()); !strings.Contains(a, c.recover) || !strings.Contains(b, c.giveUp) {
 			t.Errorf("%s: %q, %q", name, a, b)
 		}
@@ -84,6 +85,10 @@ func TestARecoveryFromTheReserveSaysSo(t *testing.T) {
 	}
 	q.HTTP.URL.RawQuery = "force=true"
 	q.Nodes.Renew = func(context.Context, uint64, uint64, uint64, uint64, []uint64) error { return nil }
+	if said := refusal(q.recoverGroup()); !strings.Contains(said, "name the node") {
+		t.Errorf("it is used without being named: %q", said)
+	}
+	q.HTTP.URL.RawQuery += "&keep=n3"
 	if said, err := q.recoverGroup(); !strings.Contains(fmt.Sprint(said), "reserve:true") {
 		t.Errorf("%v, %v", said, err)
 	}
