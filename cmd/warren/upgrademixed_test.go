@@ -86,3 +86,26 @@ func (r *rolling) rollBackTooLate(t *testing.T) {
 	})
 	r.swap(2, binary)
 }
+
+// TestUpgradeOfAFrontendFirst: it forgets nodes, though the released version removes no member of etcd for it. One upgraded member is enough for that.
+func TestUpgradeOfAFrontendFirst(t *testing.T) {
+	before := releasedBinary(t)
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3), runs: map[int]string{0: before, 1: before, 2: before}}
+	c.hold(3)
+	c.start()
+	c.addWithoutEtcd("--role", "frontend")
+	c.addWithoutEtcd("--role", "frontend")
+	c.nodes[4].stop()
+	c.nodes[2].stop()
+	c.must(3, "forget_cluster_node n5", "forget_cluster_node n3")
+	c.expect(3, "forget_cluster_node n9", 69, "there is no node n9")
+	c.nodes[1].stop()
+	c.runs[1] = binary
+	c.begin(1)
+	c.nodes[1].ready()
+	within(t, clusterPatience, "the frontend has the member removed", func() bool {
+		_, code := c.ctl(3, "forget_cluster_node", "n3")
+		return code == 0
+	})
+	c.expect(1, "forget_cluster_node n3", 69, "there is no node n3")
+}

@@ -45,9 +45,10 @@ type Cluster struct {
 	// Forget permanently removes a node that is down from the cluster.
 	Forget func(ctx context.Context, node uint64) error
 	// ForgetRest removes the remains of a node that is not among Nodes, and reports whether there were any. It may be nil.
-	ForgetRest func(ctx context.Context, name string) (found bool, err error)
-	// EtcdNode returns a running node that may have a member of etcd, if this one has none; otherwise 0. It may be nil.
-	EtcdNode func(ctx context.Context) uint64
+	// Unless the node has just been forgotten, it must not be running.
+	ForgetRest func(ctx context.Context, name string, forgotten bool) (found bool, err error)
+	// EtcdNodes returns the running nodes that may be able to remove a member of etcd, if it exists and this node cannot. It may be nil.
+	EtcdNodes func(ctx context.Context, member string) []uint64
 	// Thawed reports whether this node resumed from a freeze within the given time. Nil: there are no other nodes to carry on without it.
 	Thawed func(within time.Duration) bool
 	// Drain records whether this node is drained, and applies the change.

@@ -22,7 +22,8 @@ const (
 	doDrain     = "drain"
 	doRevive    = "revive"
 	doRebalance = "rebalance"
-	doForget    = "forget " // followed by the name for Cluster.ForgetRest
+	doForget    = "forget"    // followed by a space and the name for Cluster.ForgetRest
+	doForgotten = "forgotten" // likewise, for a node that has just been forgotten
 )
 
 // outcome is the result of an operation: an error text, or a count.
@@ -45,8 +46,8 @@ func (s *API) operateHere(ctx context.Context, what string) (outcome, error) {
 	case doRebalance:
 		return outcome{Count: s.Nodes.Rebalance()}, nil
 	}
-	if name, is := strings.CutPrefix(what, doForget); is && s.Nodes.ForgetRest != nil {
-		return s.forgetHere(ctx, name), nil
+	if verb, name, _ := strings.Cut(what, " "); (verb == doForget || verb == doForgotten) && s.Nodes.ForgetRest != nil {
+		return s.forgetHere(ctx, name, verb == doForgotten), nil
 	}
 	return outcome{}, fmt.Errorf("nobody knows how to %q", what)
 }
@@ -83,47 +84,54 @@ func (q *request) forgetNode() (*api.Answer, error) {
 		return nil, cluster.ErrAlone
 	}
 	name := q.Values["node"]
-	n, known := q.Named(name)
-	if known {
+	if n, is := q.Named(name); is {
 		if id := q.lastCopyOn(n); id != 0 {
 			return nil, api.BadRequest(fmt.Sprintf("no other node shows a copy of group %d: start node %s, or see give_up_group", id, n.Name))
 		}
 		if err := q.Nodes.Forget(q.Context(), n.ID); err != nil {
 			return nil, api.Wrong(err)
 		}
+		q.forgetElsewhere(q.Context(), doForgotten, name)
+		return api.Done(nil)
 	}
-	found, err := q.forgetElsewhere(q.Context(), name)
-	if !known && !found && err == nil && q.Nodes.ForgetRest != nil {
-		found, err = q.Nodes.ForgetRest(q.Context(), name)
+	o := q.forgetElsewhere(q.Context(), doForget, name)
+	if o == (outcome{}) && q.Nodes.ForgetRest != nil {
+		o = q.forgetHere(q.Context(), name, false)
 	}
-	if known || found || err != nil {
-		return api.Done(api.Wrong(err))
+	switch {
+	case o.Failed != "":
+		return nil, api.BadRequest(o.Failed)
+	case o.Count > 0:
+		return api.Done(nil)
 	}
 	return nil, api.Missing(fmt.Sprintf("there is no node %s in the cluster", name))
 }
 
 // forgetElsewhere has another node call Cluster.ForgetRest if this one has no member of etcd: it cannot tell whether etcd is embedded.
-func (s *API) forgetElsewhere(ctx context.Context, name string) (found bool, err error) {
-	if s.Nodes.EtcdNode == nil {
-		return false, nil
+// If none answers, that is only logged: the first release does not know the question.
+func (s *API) forgetElsewhere(ctx context.Context, verb, name string) (o outcome) {
+	if s.Nodes.EtcdNodes == nil {
+		return o
 	}
-	id := s.Nodes.EtcdNode(ctx)
-	if id == 0 {
-		return false, nil
+	var err error
+	for _, id := range s.Nodes.EtcdNodes(ctx, name) {
+		if o, err = s.askOperate.Of(ctx, id, verb+" "+name); err == nil {
+			break
+		}
 	}
-	o, err := s.askOperate.Of(ctx, id, doForget+name)
-	if err == nil && o.Failed != "" {
+	if o.Failed != "" {
 		err = errors.New(o.Failed)
 	}
 	if err != nil {
-		return false, fmt.Errorf("node %s is not in the cluster, but may still be a member of etcd: %w; repeat the command on a node with etcd_embed", name, err)
+		s.Logger.Warn().Err(err).Str("name", name).
+			Msg("a node that is not in the cluster may still be a member of etcd: if that is embedded, repeat forget_cluster_node on an upgraded node with etcd_embed")
 	}
-	return o.Count > 0, nil
+	return o
 }
 
-// forgetHere answers forgetElsewhere.
-func (s *API) forgetHere(ctx context.Context, name string) (o outcome) {
-	if found, err := s.Nodes.ForgetRest(ctx, name); err != nil {
+// forgetHere calls Cluster.ForgetRest.
+func (s *API) forgetHere(ctx context.Context, name string, forgotten bool) (o outcome) {
+	if found, err := s.Nodes.ForgetRest(ctx, name, forgotten); err != nil {
 		o.Failed = err.Error()
 	} else if found {
 		o.Count = 1

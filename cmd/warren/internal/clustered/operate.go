@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/warrenmq/warren/broker"
@@ -30,7 +31,7 @@ func (n *Node) clusterAPI() cluster.Cluster {
 	return cluster.Cluster{
 		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, SurveyEtcd: n.surveyEtcd, Unreadable: n.registry.Unreadable, Expiry: n.expiry, EtcdExpiry: n.etcdExpiry,
 		Forget: n.forget, ForgetRest: n.forgetRest, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Renew: n.renew,
-		Thawed: n.current.rights.Thawed, Bypassed: n.network.Bypassed, Standby: n.standby, ReadCopy: n.readCopy, EtcdNode: n.etcdNode,
+		Thawed: n.current.rights.Thawed, Bypassed: n.network.Bypassed, Standby: n.standby, ReadCopy: n.readCopy, EtcdNodes: n.etcdNodes,
 		Rebalance: func() int { return n.rebalance(func(uint64) bool { return true }) },
 		RebalanceGroups: func(groups []uint64) int {
 			return n.rebalance(func(id uint64) bool { return slices.Contains(groups, id) })
@@ -150,34 +151,34 @@ func (n *Node) forget(ctx context.Context, id uint64) error {
 }
 
 // forgetRest removes the member of etcd of a node that is not in the cluster: one that never joined, or was only partly forgotten.
-func (n *Node) forgetRest(ctx context.Context, name string) (found bool, err error) {
+func (n *Node) forgetRest(ctx context.Context, name string, forgotten bool) (found bool, err error) {
 	if n.Embed == nil {
 		return false, nil
 	}
-	if found, err = etcdmeta.RemoveMember(ctx, n.client, name, true); found && err == nil {
+	if found, err = etcdmeta.RemoveMember(ctx, n.client, name, !forgotten); found && err == nil {
 		n.Logger.Warn().Str("name", name).Msg("a member of etcd that had no node was removed")
 	}
 	return found, err
 }
 
-// etcdNode implements cluster.Cluster.EtcdNode. An embedded member has the name of its node.
-func (n *Node) etcdNode(ctx context.Context) uint64 {
+// etcdNodes implements cluster.Cluster.EtcdNodes. An embedded member has the name of its node.
+func (n *Node) etcdNodes(ctx context.Context, member string) (ids []uint64) {
 	if n.Embed != nil {
-		return 0
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, openLeast)
 	defer cancel()
-	list, err := n.client.MemberList(ctx)
-	if err != nil { // an external etcd may refuse
-		return 0
+	list, err := n.client.MemberList(ctx) // an external etcd may refuse
+	if err != nil || !slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == member }) {
+		return nil
 	}
 	v := n.registry.View()
 	for _, m := range list.Members {
 		if node, is := v.Namesake(membership.Node{Name: m.Name}); is && v.Alive[node.ID] {
-			return node.ID
+			ids = append(ids, node.ID)
 		}
 	}
-	return 0
+	return ids
 }
 
 // markDrained marks this node as drained, but leaves its clients connected.
