@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -118,8 +119,12 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 		called, _ := cookie.Name(ctx, address) // errors are reported later
 		known = cmp.Or(called, known)
 	}
+	at, member := p.clusteredWith(ctx, known)
 	switch v := p.values; {
-	case p.clusteredWith(ctx, known):
+	case member && !clusterBySettings(v) && runsWithout(ctx, cookie, at, v.Text("node_name")):
+		return "", fmt.Errorf("this node counts %s as a member, but that runs in another cluster or alone. If it was reset, run rabbitmqctl "+
+			"forget_cluster_node %[1]s in this cluster, and then join_cluster on the node that is to give up its data", known)
+	case member:
 		return "The node is already a member of this cluster", nil
 	case known == v.Text("node_name") || address == p.address:
 		return "", errItself
@@ -155,7 +160,7 @@ func (p *program) takesNodes(name string) error {
 	return nil
 }
 
-var errItself = errors.New("a node cannot join itself, or another of the same name")
+var errItself = errors.New("a node cannot join itself, or another of the same name; if another node on this machine is meant, start it, or write NAME@HOST:PORT")
 
 // joiningCookie returns the cookie of an order, else that of the settings.
 func (p *program) joiningCookie(o order) (authority.Cookie, error) {
@@ -241,14 +246,25 @@ func reachedAt(v *settings.Values, listener string) string {
 	return cmp.Or(v.Text(listener+"_address"), v.Address(listener+"_listen"))
 }
 
-// clusteredWith reports whether a node of that name is in this one's cluster. One that is stopped may have been forgotten meanwhile.
-func (p *program) clusteredWith(ctx context.Context, name string) bool {
-	if p.running != nil {
-		return p.running.cluster != nil && slices.Contains(p.running.cluster.Last().Others, name)
+// clusteredWith reports whether a node of that name is in this one's cluster, and where. One that is stopped may have been forgotten meanwhile.
+func (p *program) clusteredWith(ctx context.Context, name string) (address string, is bool) {
+	last := p.last
+	if p.running != nil && p.running.cluster != nil {
+		last = p.running.cluster.Last()
 	}
-	if !slices.Contains(p.last.Others, name) {
-		return false
+	if address, is = last.Others[name]; !is || p.running != nil {
+		return address, is
 	}
 	o, _, err := clusterOptions(p.values, nil)
-	return err != nil || !clustered.Removed(ctx, o, p.last)
+	return address, err != nil || !clustered.Removed(ctx, o, last)
+}
+
+// runsWithout reports whether a broker answers at an address, and knows no node of that name.
+func runsWithout(ctx context.Context, cookie authority.Cookie, address, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, operatorTime)
+	defer cancel()
+	type node struct{ Name string }
+	var list []node
+	status, err := askByCookie(ctx, cookie, address, http.MethodGet, "/api/nodes?columns=name", nil, &list)
+	return err == nil && status == http.StatusOK && !slices.Contains(list, node{name})
 }

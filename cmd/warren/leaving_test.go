@@ -92,3 +92,34 @@ func TestAResetForgetsTheDamage(t *testing.T) {
 		t.Errorf("the reset ends with %v, and leaves %v", err, p.damage.stuck())
 	}
 }
+
+// TestAFrontendForgetsANodeThatWasResetByForce, and whose new etcd listens where the old member did.
+func TestAFrontendForgetsANodeThatWasResetByForce(t *testing.T) {
+	c := startTrio(t)
+	c.addWithoutEtcd("--role", "frontend")
+	c.must(2, "stop_app", "force_reset", "start_app")
+	c.must(3, "forget_cluster_node n3")
+	c.expect(0, "forget_cluster_node n3", 69, "there is no node n3")
+}
+
+// TestJoiningANodeThatWasResetByForce does not pass for done: they are two clusters.
+func TestJoiningANodeThatWasResetByForce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	r := startRunbook(t, 2)
+	r.must(1, "join_cluster "+r.address(0), "stop_app")
+	r.must(1, "join_cluster n1")
+	r.must(0, "join_cluster n2")
+	r.must(1, "force_reset", "start_app")
+	r.expect(0, "join_cluster n2", 69, "forget_cluster_node n2")
+	r.must(0, "stop_app")
+	r.expect(0, "join_cluster "+r.address(1), 69, "forget_cluster_node n2")
+}
+
+// TestJoiningANeighbourThatIsDown: its name leads to this node's own port, and the refusal says what to do.
+func TestJoiningANeighbourThatIsDown(t *testing.T) {
+	g := newGuide(t, runbookCookie)
+	g.begin("hare").ready()
+	g.refused("-n hare join_cluster rabbit@"+guideHost, "start it")
+}

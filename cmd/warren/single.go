@@ -180,27 +180,33 @@ const becomeTime = 3 * time.Minute
 func askToBeFirst(ctx context.Context, cookie authority.Cookie, address string, o order) error {
 	ctx, cancel := context.WithTimeout(ctx, becomeTime)
 	defer cancel()
-	conn, err := cookie.Dial(ctx, address)
-	if err != nil {
+	wish, _ := json.Marshal(o) // it has only strings and booleans
+	var refusal struct{ Reason string }
+	status, err := askByCookie(ctx, cookie, address, http.MethodPost, "/control/become-first", wish, &refusal)
+	if err != nil || status == http.StatusOK {
 		return err
 	}
+	return errors.New(refusal.Reason)
+}
+
+// askByCookie sends a request to the node at an address as an operator, and decodes the answer into said. The connection ends with ctx.
+func askByCookie(ctx context.Context, cookie authority.Cookie, address, method, path string, body []byte, said any) (status int, err error) {
+	conn, err := cookie.Dial(ctx, address)
+	if err != nil {
+		return 0, err
+	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	wish, _ := json.Marshal(o) // it has only strings and booleans
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node/control/become-first", bytes.NewReader(wish))
+	r, err := http.NewRequestWithContext(ctx, method, "http://node"+path, bytes.NewReader(body))
 	if err == nil {
 		err = r.Write(conn)
 	}
 	if err != nil {
-		return err
+		return 0, err
 	}
 	answer, err := http.ReadResponse(bufio.NewReader(conn), r)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer func() { _ = answer.Body.Close() }()
-	var refusal struct{ Reason string }
-	if err := json.NewDecoder(answer.Body).Decode(&refusal); err != nil || answer.StatusCode == http.StatusOK {
-		return err
-	}
-	return errors.New(refusal.Reason)
+	return answer.StatusCode, json.NewDecoder(answer.Body).Decode(said)
 }

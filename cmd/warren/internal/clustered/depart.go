@@ -16,7 +16,7 @@ import (
 
 // Last is what a node knew of its cluster when it stopped. It is empty for a node that has not run.
 type Last struct {
-	Others []string            // names of the other nodes
+	Others map[string]string   // addresses of the other nodes, by name
 	etcd   []string            // URLs of etcd
 	voters map[uint64][]uint64 // of the groups here
 }
@@ -25,10 +25,10 @@ type Last struct {
 func (n *Node) Last() Last {
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
 	defer cancel()
-	last := Last{etcd: n.EtcdURLs(ctx), voters: map[uint64][]uint64{}}
+	last := Last{Others: map[string]string{}, etcd: n.EtcdURLs(ctx), voters: map[uint64][]uint64{}}
 	for id, node := range n.registry.View().Nodes {
 		if id != n.Self.ID {
-			last.Others = append(last.Others, node.Name)
+			last.Others[node.Name] = node.Address
 		}
 	}
 	for _, s := range n.host.Status() {

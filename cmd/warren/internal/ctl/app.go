@@ -94,7 +94,7 @@ func joinCluster(c *call) (output, error) {
 		return output{}, err
 	}
 	if name, _, _ := strings.Cut(c.args[0], ":"); runs && name != self {
-		known, err := fetchMatching(c, api("nodes"), func(n object) bool { return n["name"] == name })
+		known, err := fetchMatching(c, api("nodes"), func(n object) bool { return n["name"] == name && n["running"] != false })
 		if err != nil || len(known) > 0 {
 			return message("The node is already a member of this cluster"), err
 		}
