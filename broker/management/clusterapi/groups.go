@@ -182,8 +182,15 @@ func (g *groupView) classify(best *cluster.GroupMember, alive map[uint64]bool) {
 			m.state = "silent"
 		case m.voter && m.answers && !m.holds(): // its copy is being replaced; a small lag may still be many bytes
 			m.state = "learner"
+		case g.leader != 0 && g.learnerFor(best.Voters, node):
+			m.state = "learner"
 		}
 	}
+}
+
+// learnerFor reports whether one of voters has not applied a node's promotion yet. If the leader stopped now, it would not count that vote.
+func (g *groupView) learnerFor(voters []uint64, node uint64) bool {
+	return slices.ContainsFunc(voters, func(voter uint64) bool { return slices.Contains(g.members[voter].Learners, node) })
 }
 
 // serves reports whether a member is a working voter that is nearly up to date.
