@@ -23,7 +23,7 @@ type Monitor struct {
 	// DiskFree returns the bytes free on the data directory's disk. Below DiskLimit the alarm is raised; 0: no limit.
 	DiskFree  func() (uint64, error)
 	DiskLimit uint64
-	// FreeDisk reclaims unused disk space. It is called at each check while the alarm is raised. May be nil.
+	// FreeDisk reclaims unused disk space. It is called at each check while the alarm is raised or near. May be nil.
 	FreeDisk func()
 	Logger   zerolog.Logger
 
@@ -87,7 +87,7 @@ func (m *Monitor) Check() {
 		}
 	}
 	m.checkDisk()
-	if m.FreeDisk != nil && m.Alarms.Raised(Disk) {
+	if m.FreeDisk != nil && (m.Alarms.Raised(Disk) || m.nearDiskAlarm()) {
 		m.FreeDisk()
 	}
 }
@@ -100,6 +100,12 @@ func (m *Monitor) checkDisk() {
 	m.setAlarm(Disk, err, free < m.DiskLimit, free, m.DiskLimit)
 	m.left = max(free+1, m.DiskLimit) - m.DiskLimit
 }
+
+// nearMost is about as much as the store may leave unreclaimed. Further from the alarm, to reclaim it would only cost throughput.
+const nearMost = 128 << 20
+
+// nearDiskAlarm reports whether the free space exceeds the limit by a fifth of it at most. The doctor warns of that.
+func (m *Monitor) nearDiskAlarm() bool { return m.left > 0 && m.left <= min(m.DiskLimit/5, nearMost) }
 
 // reliefSuffices reports whether memory would be within its limit if Relieve freed all that it can.
 func (m *Monitor) reliefSuffices(used uint64) bool {

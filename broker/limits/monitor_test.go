@@ -112,8 +112,8 @@ func TestMemoryIsAskedBackWhileItsAlarmIsRaised(t *testing.T) {
 	}
 }
 
-// TestSpaceIsAskedBackWhileTheDiskAlarmIsRaised, and only then.
-func TestSpaceIsAskedBackWhileTheDiskAlarmIsRaised(t *testing.T) {
+// TestSpaceIsAskedBackWhileTheDiskAlarmIsRaisedOrNear, and only then.
+func TestSpaceIsAskedBackWhileTheDiskAlarmIsRaisedOrNear(t *testing.T) {
 	free := uint64(85)
 	m := &Monitor{
 		Alarms: &Alarms{}, DiskLimit: 100, Logger: zerolog.Nop(), DiskFree: func() (uint64, error) { return free, nil },
@@ -122,7 +122,7 @@ func TestSpaceIsAskedBackWhileTheDiskAlarmIsRaised(t *testing.T) {
 	for range 5 {
 		m.Check()
 	}
-	if m.Alarms.Raised(Disk) || free != 105 {
+	if m.Alarms.Raised(Disk) || free != 125 {
 		t.Errorf("%d bytes are free, and raised is %v", free, m.Alarms.Raised(Disk))
 	}
 }
