@@ -41,7 +41,7 @@ func (a *applier) updateRetention() retention {
 		live = 0
 	}
 	lag := live / lagShare
-	if a.segments.Dead() <= lag {
+	if a.segments.Garbage() <= lag {
 		lag = live
 	}
 	h := retention{lag: a.oldestWithin(max(least, lag)), stream: a.oldestWithin(max(streamShare*least, live)), trail: a.oldestWithin(min(least, a.slack()/2))}

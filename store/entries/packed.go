@@ -124,13 +124,23 @@ func (s *Store) seek(it *pebble.Iterator, index uint64) error {
 	return nil
 }
 
-// savedShare: an entry is rewritten only if that saves more than 1/savedShare of it. With a large message it would save a few bytes.
-const savedShare = 64
+// An entry is not rewritten just to drop the headers of its messages: that would copy every backlog once more.
+const (
+	// savedShare: a rewrite must save more than 1/savedShare of the entry.
+	savedShare = 64
+	// It must also save more than headerMost bytes for each span, or more than 1/headerShare of the entry.
+	headerMost  = 64
+	headerShare = 3
+)
 
-// worthRewriting reports whether to replace data of one size by data of another. If the store cannot rewrite blob files, an entry that
+// worthRewriting reports whether to replace data of one size by spans of another. If the store cannot rewrite blob files, an entry that
 // stays would pin its whole file.
-func (s *Store) worthRewriting(stored, size int) bool {
-	return stored-size > stored/savedShare || size < stored && !s.store.RewritesBlobs()
+func (s *Store) worthRewriting(stored, size int, spans []oplog.Span) bool {
+	tolerated := stored / savedShare
+	if last := spans[len(spans)-1]; int(last.Offset+last.Length) <= stored { // otherwise it is packed, and has lost its headers
+		tolerated = max(tolerated, min(len(spans)*headerMost, stored/headerShare))
+	}
+	return stored-size > tolerated || size < stored && !s.store.RewritesBlobs()
 }
 
 // packOne rewrites one entry. If that would save too little, its data is not even read.
@@ -142,7 +152,7 @@ func (s *Store) packOne(b *pebble.Batch, it *pebble.Iterator, index uint64, span
 	for _, span := range spans {
 		size += stretchOnDisk + int(span.Length)
 	}
-	if stored := value.Len() - entryHead; stored >= 0 && !s.worthRewriting(stored, size) {
+	if stored := value.Len() - entryHead; stored >= 0 && !s.worthRewriting(stored, size, spans) {
 		return Footprint(stored), nil
 	}
 	e, _, err := entryAt(it)

@@ -44,6 +44,30 @@ func TestPackingLeavesFewRangeDeletions(t *testing.T) {
 	}
 }
 
+// TestPackingDoesNotCopyABacklogForItsHeaders, but frees the messages that were taken out of it.
+func TestPackingDoesNotCopyABacklogForItsHeaders(t *testing.T) {
+	const count, header = 100, 32
+	for _, c := range []struct {
+		size, takenEvery uint32
+		copied           bool
+	}{{120, count, false}, {1000, count, false}, {120, 3, true}, {1000, 10, true}, {30, 2, true}} {
+		s, _ := open(t)
+		s.fill(1, 1, 3, int(count*(header+c.size)))
+		var live []oplog.Span
+		for i := range uint32(count) {
+			if i%c.takenEvery != 0 {
+				live = append(live, oplog.Span{Index: 1, Offset: i*(header+c.size) + header, Length: c.size})
+			}
+		}
+		s.write(func(b *pebble.Batch) {
+			_, err := s.PackTo(b, 1, 1, live)
+			if must(t, err); b.Empty() == c.copied {
+				t.Errorf("%+v: %d bytes are written", c, b.Len())
+			}
+		})
+	}
+}
+
 // TestPackingDoesNotCopyALargeMessageForItsHeader, whether it is still in the memtable or in a blob file.
 func TestPackingDoesNotCopyALargeMessageForItsHeader(t *testing.T) {
 	const size, header = 100_000, 60

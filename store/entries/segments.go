@@ -2,6 +2,7 @@ package entries
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sort"
 )
@@ -11,14 +12,29 @@ type Segment struct {
 	First, Last uint64
 	Bytes       int64
 	live        int64
-	unpackable  bool // it cannot be packed
+	headers     float64 // bytes that its last packing kept beside each live byte; 0 after a start
+	unpackable  bool    // it cannot be packed
 }
 
 // Live returns how many of the segment's bytes are needed.
 func (s *Segment) Live() int64 { return s.live }
 
-// dead returns how many of the segment's bytes are not needed. It is never negative, although the overhead of entries is accounted only approximately.
-func (s *Segment) dead() int64 { return max(s.Bytes-s.live, 0) }
+// overhead estimates the bytes that are not live and that packing would keep. With small messages they can outweigh the live ones.
+func (s *Segment) overhead() int64 { return int64(math.Round(s.headers * float64(s.live))) }
+
+func (s *Segment) setOverhead(bytes int64) {
+	s.headers = float64(max(bytes, 0)) / float64(max(s.live, 1))
+}
+
+// garbage estimates how many bytes packing would free. It is never negative, although a message is live once for each of its queues.
+func (s *Segment) garbage() int64 { return max(s.Bytes-s.live-s.overhead(), 0) }
+
+// join appends the next segment.
+func (s *Segment) join(next *Segment) {
+	overhead := s.overhead() + next.overhead()
+	s.Last, s.Bytes, s.live, s.unpackable = next.Last, s.Bytes+next.Bytes, s.live+next.live, s.unpackable || next.unpackable
+	s.setOverhead(overhead)
+}
 
 const (
 	// segmentBytes is the size at which a segment is closed. Messages that are consumed immediately are freed in steps of this size, before
@@ -31,6 +47,7 @@ const (
 // Segments tracks the live bytes of each segment. owner: the machine's goroutine
 type Segments struct {
 	list  []Segment
+	found int   // where find looks first: a backlog is counted and consumed in order
 	Bytes int64 // of all
 	Live  int64
 }
@@ -71,10 +88,14 @@ func (s *Segments) Account(index uint64, bytes int64) {
 
 func (s *Segments) find(index uint64) *Segment {
 	n := len(s.list)
-	if n > 0 && s.list[n-1].First <= index {
+	switch {
+	case n > 0 && s.list[n-1].First <= index:
 		n--
-	} else {
+	case s.found < n && s.list[s.found].First <= index && index <= s.list[s.found].Last:
+		n = s.found
+	default:
 		n = sort.Search(n, func(i int) bool { return s.list[i].First > index }) - 1
+		s.found = max(n, 0)
 	}
 	if n < 0 || index > s.list[n].Last {
 		return nil
@@ -93,6 +114,15 @@ func (s *Segments) Len() int { return len(s.list) }
 
 // Dead returns the number of bytes that are not live.
 func (s *Segments) Dead() int64 { return max(s.Bytes-s.Live, 0) }
+
+// Garbage estimates how many of the dead bytes can be freed. It looks at every segment.
+func (s *Segments) Garbage() int64 {
+	garbage := s.Dead()
+	for i := range s.list {
+		garbage -= s.list[i].overhead()
+	}
+	return max(garbage, 0)
+}
 
 // Snapshot returns a copy for a snapshot.
 func (s *Segments) Snapshot() []Segment { return slices.Clone(s.list) }
@@ -115,25 +145,25 @@ func (s *Segments) Free(upTo uint64) []Segment {
 	return dead
 }
 
-// Sparse returns segments that end at or before upTo and are worth packing, in log order. It picks those with the smallest live share,
-// until at most slack bytes would remain dead. The caller reports each one that it packs with Packed.
+// Sparse returns segments that end at or before upTo and are worth packing, in log order. It picks those with the largest share of garbage,
+// until at most slack bytes of it would remain. The caller reports each one that it packs with Packed.
 func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
-	excess := s.Dead() - slack
+	excess := s.Garbage() - slack
 	if excess <= 0 {
 		return nil
 	}
 	var list []Segment
 	for _, g := range s.list {
-		if g.Last <= upTo && g.live > 0 && !g.unpackable && g.dead() > g.Bytes/packShare {
+		if g.Last <= upTo && g.live > 0 && !g.unpackable && g.garbage() > g.Bytes/packShare {
 			list = append(list, g)
 		}
 	}
 	slices.SortFunc(list, func(a, b Segment) int {
-		return cmp.Or(cmp.Compare(float64(a.live)/float64(a.Bytes), float64(b.live)/float64(b.Bytes)), cmp.Compare(a.First, b.First))
+		return cmp.Or(cmp.Compare(float64(b.garbage())/float64(b.Bytes), float64(a.garbage())/float64(a.Bytes)), cmp.Compare(a.First, b.First))
 	})
 	n := 0
 	for n < len(list) && excess > 0 {
-		excess -= list[n].dead()
+		excess -= list[n].garbage()
 		n++
 	}
 	list = list[:n]
@@ -141,7 +171,7 @@ func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
 	return list
 }
 
-// packShare: a segment of which less than 1/packShare is dead is not worth copying.
+// packShare: a segment of which less than 1/packShare is garbage is not worth copying.
 const packShare = 8
 
 // Packed records the remaining size on disk of the segment that begins at first.
@@ -152,6 +182,7 @@ func (s *Segments) Packed(first uint64, bytes int64) {
 	}
 	s.Bytes += bytes - g.Bytes
 	g.Bytes = bytes
+	g.setOverhead(bytes - g.live)
 }
 
 // Leave records that the segment that begins at first cannot be packed.
@@ -166,8 +197,7 @@ func (s *Segments) Join(upTo uint64) {
 	joined := s.list[:0]
 	for _, g := range s.list {
 		if n := len(joined); n > 0 && g.Last <= upTo && joined[n-1].Bytes+g.Bytes <= joinedBytes {
-			last := &joined[n-1]
-			last.Last, last.Bytes, last.live, last.unpackable = g.Last, last.Bytes+g.Bytes, last.live+g.live, last.unpackable || g.unpackable
+			joined[n-1].join(&g)
 			continue
 		}
 		joined = append(joined, g)

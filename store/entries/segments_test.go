@@ -150,3 +150,28 @@ func TestAWrongAccountIsABug(t *testing.T) {
 		})
 	}
 }
+
+// TestASegmentIsPackedAgainOnlyWhenMoreHasDied, however much of it is headers. Otherwise every compaction would walk the whole backlog.
+func TestASegmentIsPackedAgainOnlyWhenMoreHasDied(t *testing.T) {
+	for _, percentLive := range []int64{10, 50, 80} {
+		s := book(40, segmentBytes/4)
+		for _, g := range s.Snapshot() {
+			s.Account(g.First, g.Bytes*percentLive/100)
+		}
+		for _, g := range s.Sparse(40, 0) {
+			s.Packed(g.First, g.Bytes)
+		}
+		s.Join(40)
+		if again := s.Sparse(40, 0); len(again) > 0 || s.Garbage() != 0 {
+			t.Errorf("%d %% live: %d segments are packed again, for %d bytes", percentLive, len(again), s.Garbage())
+		}
+		first := s.Snapshot()[0]
+		s.Account(first.First, -first.Live()/4)
+		if again := s.Sparse(40, first.Bytes/5); len(again) != 1 || again[0].First != first.First {
+			t.Errorf("%d %% live: a quarter of a segment has died, and %+v are packed", percentLive, again)
+		}
+		if again := s.Sparse(40, first.Bytes/3); len(again) > 0 {
+			t.Errorf("%d %% live: headers use up the tolerated garbage", percentLive)
+		}
+	}
+}
