@@ -128,8 +128,9 @@ func (w *packedEffects) uvarint() uint64 {
 
 // each visits every effect, oldest first.
 func (w *packedEffects) each(visit func(*queue.Effect)) {
+	var e queue.Effect // escapes, so there is one for all
 	for rest := *w; !rest.empty(); {
-		e := rest.unpack()
+		e = rest.unpack()
 		visit(&e)
 	}
 }

@@ -137,12 +137,8 @@ func (l *Lane) Each(visit func(*Run)) { l.within(0, math.MaxUint64, visit) }
 // within visits the runs in the entries from <= index < to.
 func (l *Lane) within(from, to uint64, visit func(*Run)) {
 	visitWithin(l.head[l.at:], from, to, visit)
-	var runs []Run
 	for i := range l.blocks {
-		if l.blocks[i].first < to && l.blocks[i].last >= from {
-			runs = unpack(l.blocks[i], runs[:0])
-			visitWithin(runs, from, to, visit)
-		}
+		l.blocks[i].within(from, to, visit)
 	}
 	visitWithin(l.tail, from, to, visit)
 }

@@ -1,6 +1,9 @@
 package runs
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // A packed run is one byte of flags for the fields it shares with the previous run, followed by the other fields as varints. A sequence of
 // runs that differ only in their index, which rises by one, is packSame and a count.
@@ -99,49 +102,75 @@ func packOne(dst []byte, prev, r *Run) []byte {
 
 // unpack appends the runs of b to dst.
 func unpack(b block, dst []Run) []Run {
+	dst = slices.Grow(dst, b.runs)
 	u := unpacker{data: b.data}
-	var prev Run
-	for n := 0; n < b.runs; {
-		if u.data[0] == packSame {
-			u.data = u.data[1:]
-			for k := u.uvarint(); k > 0; k-- {
-				prev.Index++
-				dst = append(dst, prev)
-				n++
-			}
-			continue
-		}
-		prev = u.one(prev)
-		dst = append(dst, prev)
-		n++
+	var r Run
+	for range b.runs {
+		u.next(&r)
+		dst = append(dst, r)
 	}
 	return dst
 }
 
-// unpacker reads what pack wrote. It does not validate: the bytes come from this process or from a checksummed snapshot.
-type unpacker struct{ data []byte }
+// within visits the runs in the entries from <= index < to.
+func (b *block) within(from, to uint64, visit func(*Run)) {
+	if b.first >= to || b.last < from {
+		return
+	}
+	u := unpacker{data: b.data}
+	var r, lent Run // the next run is decoded from r
+	for range b.runs {
+		if u.next(&r); r.Index >= from && r.Index < to {
+			lent = r
+			visit(&lent)
+		}
+	}
+}
 
-func (u *unpacker) uvarint() uint64 {
-	v, n := binary.Uvarint(u.data)
-	u.data = u.data[n:]
-	return v
+// unpacker reads what pack wrote. It does not validate: the bytes come from this process or from a checksummed snapshot.
+type unpacker struct {
+	data []byte
+	at   int
+	same uint64 // runs that are left of a packSame
+}
+
+func (u *unpacker) byte() byte {
+	u.at++
+	return u.data[u.at-1]
+}
+
+// uvarint is binary.Uvarint without its checks, so that it is inlined: a start decodes every run.
+func (u *unpacker) uvarint() (v uint64) {
+	for shift := uint(0); ; shift += 7 {
+		b := u.byte()
+		if v |= uint64(b&0x7f) << (shift & 63); b < 0x80 {
+			return v
+		}
+	}
 }
 
 func (u *unpacker) varint() int64 {
-	v, n := binary.Varint(u.data)
-	u.data = u.data[n:]
-	return v
+	v := u.uvarint()
+	return int64(v>>1) ^ -int64(v&1)
 }
 
-func (u *unpacker) one(prev Run) Run {
-	r := prev
-	common := u.data[0]
-	u.data = u.data[1:]
+// next turns a run into the one that follows it.
+func (u *unpacker) next(r *Run) {
+	if u.same == 0 && u.data[u.at] == packSame {
+		u.at++
+		u.same = u.uvarint()
+	}
+	if u.same > 0 {
+		u.same--
+		r.Index++
+		return
+	}
+	common := u.byte()
 	switch {
 	case common&packIndexNext != 0:
-		r.Index = prev.Index + 1
+		r.Index++
 	case common&packIndexSame == 0:
-		r.Index = prev.Index + uint64(u.varint())
+		r.Index += uint64(u.varint())
 	}
 	if common&packOffset == 0 {
 		r.Offset = uint32(u.uvarint())
@@ -150,16 +179,15 @@ func (u *unpacker) one(prev Run) Run {
 		r.Stride, r.Count, r.Size = uint32(u.uvarint()), uint32(u.uvarint()), uint32(u.uvarint())
 	}
 	if common&packExpires == 0 {
-		r.Expires = prev.Expires + u.varint()
+		r.Expires += u.varint()
 	}
 	if common&packFlags == 0 {
-		r.Priority, r.Flags = u.data[0], u.data[1]
-		u.data = u.data[2:]
+		r.Priority, r.Flags = u.byte(), u.byte()
 	}
-	r.Deliveries, r.Acquired, r.Due = 0, 0, 0
 	if common&packCounts == 0 {
 		r.Deliveries, r.Acquired = uint32(u.uvarint()), uint32(u.uvarint())
-		r.Due = prev.Due + u.varint()
+		r.Due += u.varint()
+	} else {
+		r.Deliveries, r.Acquired, r.Due = 0, 0, 0
 	}
-	return r
 }

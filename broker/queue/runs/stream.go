@@ -192,12 +192,8 @@ func (t *Stream) Within(from, to uint64, visit func(*Run)) {
 }
 
 func (g *segment) within(from, to uint64, visit func(*Run)) {
-	var runs []Run
 	for i := range g.blocks {
-		if b := &g.blocks[i]; b.first < to && b.last >= from {
-			runs = unpack(b.block, runs[:0])
-			visitWithin(runs, from, to, visit)
-		}
+		g.blocks[i].within(from, to, visit)
 	}
 	visitWithin(g.tail, from, to, visit)
 }
@@ -237,8 +233,9 @@ func (g *segment) firstRun() *Run {
 }
 
 func (b *streamBlock) firstRun() *Run {
-	u := unpacker{data: b.data}
-	return new(u.one(Run{}))
+	u, first := unpacker{data: b.data}, &Run{}
+	u.next(first)
+	return first
 }
 
 // Look visits the runs in the entries from index on, and possibly some earlier ones, each with the offset of its first message, until visit returns false.
