@@ -188,7 +188,7 @@ func (q *queue) within(from, to uint64, unacked bool, visit func(*runs.Run)) {
 	q.stream.Within(from, to, visit)
 	q.lanes.Within(from, to, visit)
 	q.returned.Each(some)
-	q.waiting.Each(some)
+	q.waiting.Within(from, to, visit)
 	q.eachDead(some)
 	if unacked {
 		q.eachUnacked(some)

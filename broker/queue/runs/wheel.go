@@ -2,6 +2,7 @@ package runs
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sort"
 )
@@ -153,16 +154,17 @@ func (w *Wheel) Next() int64 {
 }
 
 // Each visits every run.
-func (w *Wheel) Each(visit func(*Run)) {
+func (w *Wheel) Each(visit func(*Run)) { w.Within(0, math.MaxUint64, visit) }
+
+// Within visits the runs in the entries from <= index < to. It does not decode the blocks of other entries.
+func (w *Wheel) Within(from, to uint64, visit func(*Run)) {
 	if w.slots == nil {
 		return
 	}
-	for i := range w.near {
-		visit(&w.near[i])
-	}
+	visitWithin(w.near, from, to, visit)
 	for _, level := range w.levels {
 		for _, slot := range sortedSlots(level) {
-			level[slot].Each(visit)
+			level[slot].within(from, to, visit)
 		}
 	}
 }

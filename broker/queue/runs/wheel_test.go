@@ -57,6 +57,23 @@ func TestWheelAgainstAList(t *testing.T) {
 	}
 }
 
+// TestAWheelFindsTheRunsOfSomeEntries, also in slots whose blocks are not in log order. Packing drops what it is not told of.
+func TestAWheelFindsTheRunsOfSomeEntries(t *testing.T) {
+	const entries = 5000
+	rng := rand.New(rand.NewPCG(1, 5))
+	var w Wheel
+	for i := range uint64(entries) {
+		w.Add(Run{Index: (i + entries/3) % entries, Stride: 40, Count: 1, Due: 1 + rng.Int64N(200_000)}, 0)
+	}
+	for from := uint64(0); from < entries; from += 25 {
+		var got []uint64
+		w.Within(from, from+25, func(r *Run) { got = append(got, r.Index) })
+		if slices.Sort(got); len(slices.Compact(got)) != 25 || got[0] != from || got[24] != from+24 {
+			t.Fatalf("from %d: %v", from, got)
+		}
+	}
+}
+
 func checkWheel(t *testing.T, w *Wheel, list []Run, now int64) {
 	t.Helper()
 	count, bytes := int64(0), int64(0)
