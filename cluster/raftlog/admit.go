@@ -26,6 +26,10 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 	if m.ignoresStandIn(message) {
 		return false
 	}
+	if message.GetType() == msgCommitted { // not counted as heard: a former leader would seem to be leading
+		m.hearCommitted(message)
+		return false
+	}
 	if from != m.host.Node {
 		m.heard[from] = m.worker.ticks
 	}

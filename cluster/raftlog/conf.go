@@ -84,7 +84,7 @@ func (a *applier) confBytes() []byte {
 }
 
 // applyConfChanges passes applied changes to raft, except those that a snapshot already included.
-func (m *member) applyConfChanges(list []confChange) {
+func (m *member) applyConfChanges(r *round, list []confChange) {
 	for _, c := range list {
 		if c.index <= m.log.confIndex {
 			continue
@@ -98,6 +98,7 @@ func (m *member) applyConfChanges(list []confChange) {
 		m.changeTold = leader != raft.None && leader != m.host.Node
 		if !isMember(m.log.conf, m.host.Node) {
 			m.logger.Info().Msg("this node is no longer a member of the group")
+			m.tellCommitted(r) // before it drops its copy: the others need its vote until they know
 		}
 	}
 }

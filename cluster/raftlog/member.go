@@ -64,6 +64,7 @@ type member struct {
 	holds         int               // unsynced commits of membership changes: see holdMessages
 	held          []*raftpb.Message // messages that wait for these
 	changeTold    bool              // another member led when the newest membership change was applied
+	notice        commitNotice      // see hearCommitted
 	dismissed     bool              // other members report that this node was removed
 	staleCopy     bool              // it lacks entries that it has acknowledged
 	searching     bool              // searchCopy runs

@@ -86,6 +86,7 @@ func (w *worker) tick(passed uint64) {
 			m.askIfMember(&r)
 		}
 		if !m.leading || !m.log.alone(m.host.Node) {
+			m.shareCommitted(&r)
 			m.tick()
 			r.touch(m)
 		}

@@ -96,7 +96,7 @@ type round struct {
 
 // send queues a message for another member.
 func (r *round) send(m *member, message *raftpb.Message) {
-	if m.host.Network == nil {
+	if m.host.Network == nil || message.GetTo() == 0 {
 		m.logger.Debug().Stringer("message", message.GetType()).Msg("nobody to send to")
 		return
 	}
@@ -172,7 +172,7 @@ func (w *worker) handleStep(r *round, s *step) {
 	if placed := s.placed; placed != nil {
 		m.applier.do(func() { m.applier.install(placed) })
 	}
-	m.applyConfChanges(s.changes)
+	m.applyConfChanges(r, s.changes)
 	if s.arrived != nil {
 		m.offer(r, s.arrived)
 	}
