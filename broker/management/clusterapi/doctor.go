@@ -306,10 +306,15 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 	for _, node := range g.sorted(names) {
 		m := g.members[node]
 		switch {
+		case node == g.runningReserve() && !m.voter && !slices.Contains(g.mute, node):
+			list = append(list, complaint{isWarning, "", of + ": " + names(node) + " keeps a copy from before the last recovery in reserve",
+				"leave its data in place until another node has received the group from " + names(g.wanted.Kept)})
 		case m.state == "learner":
 			behind = append(behind, names(node)+" is being filled")
 		case m.state == "down" || m.state == "absent" || m.state == "silent":
 			missing = append(missing, names(node)+" is "+m.state)
+		case m.unaware && m.lag <= lagMax:
+			behind = append(behind, names(node)+" has not applied a change of members")
 		case m.lags():
 			behind = append(behind, fmt.Sprintf("%s lacks %d entries", names(node), m.lag))
 		}

@@ -58,6 +58,7 @@ type memberView struct {
 	state               string // follower, leader, learner, silent, down, absent
 	lag                 uint64 // entries that it does not have yet
 	behind              bool   // see cluster.GroupPeer
+	unaware             bool   // it counts other voters than the leader, so an election may fail
 	silentMs            int64
 }
 
@@ -156,6 +157,7 @@ func (g *groupView) classify(best *cluster.GroupMember, alive map[uint64]bool) {
 	}
 	for node, m := range g.members {
 		m.voter = slices.Contains(best.Voters, node)
+		m.unaware = g.leader != 0 && m.voter && m.holds() && !sameNodes(m.Voters, best.Voters)
 		if m.answers && m.Last < best.Last {
 			m.lag = best.Last - m.Last
 		}
@@ -182,15 +184,12 @@ func (g *groupView) classify(best *cluster.GroupMember, alive map[uint64]bool) {
 			m.state = "silent"
 		case m.voter && m.answers && !m.holds(): // its copy is being replaced; a small lag may still be many bytes
 			m.state = "learner"
-		case g.leader != 0 && g.learnerFor(best.Voters, node):
-			m.state = "learner"
 		}
 	}
 }
 
-// learnerFor reports whether one of voters has not applied a node's promotion yet. If the leader stopped now, it would not count that vote.
-func (g *groupView) learnerFor(voters []uint64, node uint64) bool {
-	return slices.ContainsFunc(voters, func(voter uint64) bool { return slices.Contains(g.members[voter].Learners, node) })
+func sameNodes(a, b []uint64) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 // serves reports whether a member is a working voter that is nearly up to date.
@@ -198,8 +197,8 @@ func (m *memberView) serves() bool {
 	return m.voter && (m.state == "leader" || m.state == "follower") && !m.lags()
 }
 
-// lags reports whether a member lacks many entries, or large ones.
-func (m *memberView) lags() bool { return m.lag > lagMax || m.behind && m.lag > 0 }
+// lags reports whether a member lacks many entries, large ones, or a change of the voters.
+func (m *memberView) lags() bool { return m.lag > lagMax || m.behind && m.lag > 0 || m.unaware }
 
 // status summarises a group as ok, no leader, below strength or lagging.
 func (g *groupView) status() string {
