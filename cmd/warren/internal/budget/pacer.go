@@ -77,6 +77,7 @@ func (m *costMeter) cost(seconds float64, cycles uint64) time.Duration {
 // messages in flight can multiply from one collection to the next.
 type Pacer struct {
 	most      atomic.Uint64
+	heapLimit atomic.Int64
 	collected chan struct{} // closed after the next collection; owner: run
 	stop      chan struct{}
 	stopped   chan struct{}
@@ -95,9 +96,10 @@ func OpenPacer(budget uint64) *Pacer {
 	return c
 }
 
-// Limit bounds the headroom by a new budget.
+// Limit bounds the heap and its headroom by a new budget.
 func (c *Pacer) Limit(budget uint64) {
 	c.most.Store(uint64(share(budget, collectorShare, 0, collectorMost)))
+	c.heapLimit.Store(heapLimit(budget))
 }
 
 func (c *Pacer) run() {
@@ -120,6 +122,7 @@ func (c *Pacer) run() {
 			set = want
 			debug.SetGCPercent(set)
 		}
+		keepHeadroom(c.heapLimit.Load())
 	}
 }
 
