@@ -117,6 +117,12 @@ func (s *Store) ShortOfRoom() bool {
 // Spare returns the free bytes of the disk beyond the store's own reserve. It does not block.
 func (s *Store) Spare() uint64 { return max(s.free(), s.reclaimer.room) - s.reclaimer.room }
 
+// SpareAtMost is Spare for writes that cannot wait: it leaves only a quarter of the reserve, and the space to flush the memtables.
+func (s *Store) SpareAtMost() uint64 {
+	least := s.reclaimer.room/4 + s.DB.Metrics().WAL.Size
+	return max(s.free(), least) - least
+}
+
 // free returns the free bytes of the disk; the maximum value if they are unknown.
 func (s *Store) free() uint64 {
 	usage, err := s.disk.GetDiskUsage(s.dir)

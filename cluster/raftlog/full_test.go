@@ -8,6 +8,9 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
+// reserveOnly is free space within the store's reserve, though enough for it to go on.
+const reserveOnly = 40 << 20
+
 // write hands the next batch, of about this size, to a node.
 func (p *play) write(id uint64, size int) {
 	p.t.Helper()
@@ -50,6 +53,7 @@ func TestAFullDiskTakesWhatTheGroupNeeds(t *testing.T) {
 	if must(t, p.run(3)); full.machine.state.Count != 1 || full.member.unfit() {
 		t.Errorf("a new entry is not taken:\n%s", p.status())
 	}
+	full.space.free.Store(reserveOnly)
 	p.cut([]uint64{3}, true)
 	p.write(1, roomLeast)
 	must(t, p.run(1))
@@ -88,14 +92,7 @@ func TestAFullDiskWaitsWhileTheLeaderReadsItsCopy(t *testing.T) {
 		"the third's disk stalls": {func(p *play) { p.stage.actors[2].hang.set(true); p.write(1, 1) }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			seeded(t, 1)
-			p := ledByTheFirst(t)
-			full := p.stage.actors[3]
-			full.space.free.Store(0)
-			p.cut([]uint64{3}, true)
-			p.write(1, 1<<20) // a message of its own
-			must(t, p.run(1))
-			p.cut([]uint64{3}, false)
+			p, full := fullAndBehind(t, reserveOnly)
 			if p.askWhileSearching(2 * roomTicks); full.machine.state.Count > 0 {
 				t.Error("the full disk has taken the entry")
 			}
@@ -107,4 +104,68 @@ func TestAFullDiskWaitsWhileTheLeaderReadsItsCopy(t *testing.T) {
 			must(t, p.stage.end())
 		})
 	}
+}
+
+// fullAndBehind returns a group whose third member has so many bytes free, and has missed an entry.
+func fullAndBehind(t *testing.T, free uint64) (*play, *actor) {
+	seeded(t, 1)
+	p := ledByTheFirst(t)
+	full := p.stage.actors[3]
+	full.space.free.Store(free)
+	p.cut([]uint64{3}, true)
+	p.write(1, 1<<20) // a message of its own
+	must(t, p.run(1))
+	p.cut([]uint64{3}, false)
+	return p, full
+}
+
+// TestAFullDiskWaitsWhileLeadersChange: none lasts long enough to release the copy, but each commits without it.
+func TestAFullDiskWaitsWhileLeadersChange(t *testing.T) {
+	p, full := fullAndBehind(t, reserveOnly)
+	for i := range 2 * roomTicks / viewTicks {
+		must(t, p.run(viewTicks))
+		must(t, p.transfer(2-i%2))
+	}
+	if full.machine.state.Count > 0 {
+		t.Errorf("the full disk has taken the entry:\n%s", p.status())
+	}
+	must(t, p.stage.end())
+}
+
+// TestTheLastBytesAreNotTaken even for a group that needs the member: the process would end, and all its groups would lose it.
+func TestTheLastBytesAreNotTaken(t *testing.T) {
+	p, full := fullAndBehind(t, 1<<20)
+	p.cut([]uint64{2}, true)
+	if must(t, p.run(2*int(roomTicks))); full.machine.state.Count > 0 {
+		t.Errorf("the full disk has taken the entry:\n%s", p.status())
+	}
+	full.space.free.Store(reserveOnly)
+	if must(t, p.run(2*int(intakeTicks))); full.machine.state.Count == 0 {
+		t.Errorf("the member stays behind:\n%s", p.status())
+	}
+	must(t, p.stage.end())
+}
+
+// TestSmallAppendsDoNotFillTheDisk: a leader whose reads are slow sends one entry at a time.
+func TestSmallAppendsDoNotFillTheDisk(t *testing.T) {
+	const size = roomLeast / 2
+	p := behindBy(t, recentBytes+readMax, size)
+	leader, full := p.stage.actors[1], p.stage.actors[3]
+	had, due := full.member.log.last, &leader.member.worker.standIn.due
+	for range heartbeatTicks {
+		must(t, leader.tick())
+	}
+	full.space.free.Store(0)
+	due.Store(1)
+	for range 20 {
+		p.gatherAnswers()
+		for more := true; more; {
+			more = leader.pass()
+		}
+	}
+	due.Store(0)
+	if taken := (full.member.log.last - had) * size; taken > roomLeast {
+		t.Errorf("the full disk has taken %d bytes", taken)
+	}
+	must(t, p.stage.end())
 }

@@ -70,6 +70,8 @@ type member struct {
 	searching     bool              // searchCopy runs
 	intactUntil   uint64            // tick: see intactTicks
 	fullUntil     uint64            // tick until which entries are dropped for lack of disk space; 0: none were
+	heardCommit   uint64            // the highest commit index in an append
+	unchecked     uint64            // bytes of missed entries accepted since the free space was checked
 	pausedUntil   uint64            // tick until which probes are ignored, because entries were dropped
 	heard         map[uint64]uint64 // by node: tick of its last message
 	serves        map[uint64]bool   // by node: its heartbeat response showed it as ready, see worker.starting

@@ -18,12 +18,12 @@ var errNoRoom = errors.New("raftlog: the disk has no room for what the stream br
 const (
 	// roomPause is how long the sender of a snapshot that did not fit is kept waiting, since it retries immediately.
 	roomPause = 5 * time.Second
-	// roomTicks is for how long entries are dropped for lack of space. A group that has neither released the copy by then nor sent
-	// msgNotNeeded needs it, so the member accepts them.
+	// roomTicks is for how long entries are dropped for lack of space. A group that has meanwhile not released the copy, committed
+	// without it, or sent msgNotNeeded needs it, so the member accepts them.
 	roomTicks = uint64(10 * time.Second / tickEvery)
 	// intakeTicks is how long written entries take to show in the disk's free space.
 	intakeTicks = uint64(time.Second / tickEvery)
-	// roomLeast is the size of a message's entries from which the free space is checked.
+	// roomLeast is how many bytes of missed entries are accepted between two checks of the free space.
 	roomLeast = 64 << 10
 )
 
@@ -43,25 +43,47 @@ func (m *member) lacksRoom() {
 // hasRoomFor reports whether the disk has space for the entries of a message. Uncommitted entries are always accepted, since the quorum may
 // need them. owner: worker
 func (m *member) hasRoomFor(message *raftpb.Message) bool {
+	if commit := message.GetCommit(); commit > m.heardCommit {
+		m.heardCommit = commit
+		if commit > m.log.last { // committed without this member
+			m.hearNotNeeded(message.GetTerm())
+		}
+	}
 	list := message.GetEntries()
 	if message.GetIndex()+uint64(len(list)) > message.GetCommit() {
+		if message.GetIndex() <= m.log.last { // it has caught up
+			m.unchecked = 0
+		}
 		return true
 	}
-	size := 0
+	size := m.unchecked
 	for _, e := range list {
-		size += len(e.GetData())
+		size += uint64(len(e.GetData()))
 	}
-	if size < roomLeast {
-		return true
+	if size >= roomLeast {
+		if !m.worker.intake.admit(m.worker.ticks, size, m.claimRoom()) {
+			return false
+		}
+		size = 0
 	}
+	m.unchecked = size
+	return true
+}
+
+// claimRoom returns the bytes that missed entries may take. If only the store's reserve is left, it gives up the copy. A member that
+// is needed nonetheless may use the reserve, but not all of it: the process would end. owner: worker
+func (m *member) claimRoom() uint64 {
 	if spare := m.host.Store.Spare(); spare > 0 {
-		return m.worker.intake.admit(m.worker.ticks, uint64(size), spare)
+		return spare
 	}
 	if m.fullUntil == 0 {
 		m.fullUntil = m.worker.ticks + roomTicks
 		m.giveUpForRoom()
 	}
-	return m.worker.ticks >= m.fullUntil
+	if m.worker.ticks < m.fullUntil {
+		return 0
+	}
+	return m.host.Store.SpareAtMost()
 }
 
 // msgNotNeeded tells a member that its release only waits for the leader's search, which takes long in a large group. It reuses a type that
