@@ -3,10 +3,14 @@ package entries
 import (
 	"bytes"
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -88,5 +92,37 @@ func TestPackingDoesNotCopyALargeMessageForItsHeader(t *testing.T) {
 		if e, err := s.Get(1); err != nil || !bytes.Equal(e.Data, all[1]) {
 			t.Errorf("flushed %v: the entry has changed: %v", flushed, err)
 		}
+	}
+}
+
+// TestPackingCopiesALargeMessageAfterDamage, once. Blob files are then no longer rewritten, and it would keep its dead neighbours on the disk.
+func TestPackingCopiesALargeMessageAfterDamage(t *testing.T) {
+	const size, header = 100_000, 60
+	fs := vfs.NewMem()
+	db, err := store.Open("data", store.Options{FS: fs})
+	must(t, err)
+	defer func() { must(t, db.Close()) }()
+	s, other := New(db, 7), New(db, 8)
+	other.fill(1, 1, 3, size)
+	must(t, db.DB.Flush())
+	names, err := fs.List("data")
+	must(t, err)
+	blob := names[slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, ".blob") })]
+	f, err := fs.OpenReadWrite(fs.PathJoin("data", blob), vfs.WriteCategoryUnspecified)
+	must(t, err)
+	_, err = f.WriteAt([]byte("damage"), 10)
+	must(t, errors.Join(err, f.Close()))
+	if _, err := other.Get(1); !errors.Is(err, ErrDamaged) {
+		t.Fatal(err)
+	}
+	s.fill(1, 2, 3, size)
+	for _, copies := range []bool{true, false} {
+		must(t, db.DB.Flush())
+		s.write(func(b *pebble.Batch) {
+			must(t, second(s.PackTo(b, 1, 2, []oplog.Span{{Index: 1, Offset: header, Length: size - header}})))
+			if b.Len() > size/2 != copies {
+				t.Errorf("%d bytes are written; a copy is expected: %v", b.Len(), copies)
+			}
+		})
 	}
 }
