@@ -3,10 +3,13 @@ package store
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
@@ -21,8 +24,43 @@ import (
 
 // blobRewrites tracks the blob files that are being rewritten.
 type blobRewrites struct {
-	mu    sync.Mutex
-	files map[int]string // by job
+	mu          sync.Mutex
+	files       map[int]string // by job
+	replaced    []string       // by a rewrite, and not deleted yet
+	urgentUntil time.Time
+	room        uint64 // the store's reserve; constant
+}
+
+// Blob files are rewritten while more than this part of them is garbage.
+const (
+	garbageUsual  = 0.1
+	garbageUrgent = 0.03
+	garbageAll    = 1 // disables rewrites
+)
+
+// urgentTime is for how long garbageUrgent holds after Store.FreeSpace.
+const urgentTime = 2 * time.Second
+
+// garbageRatio returns the part of blob files that may be garbage now. A long read keeps the files that were replaced since it began, so
+// that rewrites only take space. They then stop at the reserve.
+func (d *disk) garbageRatio() float64 {
+	a := &d.rewrites
+	a.mu.Lock()
+	kept, urgentUntil := len(a.replaced) > 1, a.urgentUntil // the last one may be about to be deleted
+	a.mu.Unlock()
+	switch {
+	case d.blobs.damaged.Load(), kept && d.free() < a.room:
+		return garbageAll
+	case d.now().Before(urgentUntil):
+		return garbageUrgent
+	}
+	return garbageUsual
+}
+
+func (a *blobRewrites) hurry(now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.urgentUntil = now.Add(urgentTime)
 }
 
 func (a *blobRewrites) begin(job int, file string) {
@@ -34,19 +72,32 @@ func (a *blobRewrites) begin(job int, file string) {
 	a.files[job] = file
 }
 
-func (a *blobRewrites) end(job int) {
+func (a *blobRewrites) end(job int, replaced bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if file := a.files[job]; replaced && file != "" {
+		a.replaced = append(a.replaced, file)
+	}
 	delete(a.files, job)
+}
+
+// deleted forgets a file, even before its rewrite has ended.
+func (a *blobRewrites) deleted(file string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.replaced = slices.DeleteFunc(a.replaced, func(f string) bool { return f == file })
+	maps.DeleteFunc(a.files, func(_ int, f string) bool { return f == file })
 }
 
 // listen tracks blob file rewrites, and disables them after the first failure: Pebble would retry immediately, and for ever.
 func (d *disk) listen(l *pebble.EventListener, say func(format string, args ...any)) {
+	path := func(number fmt.Stringer) string { return d.PathJoin(d.dir, number.String()+blobEnding) }
+	l.BlobFileDeleted = func(info pebble.BlobFileDeleteInfo) { d.rewrites.deleted(path(info.FileNum)) }
 	l.BlobFileRewriteBegin = func(info pebble.BlobFileRewriteInfo) {
-		d.rewrites.begin(info.JobID, d.PathJoin(d.dir, info.Input.DiskFileNum.String()+blobEnding))
+		d.rewrites.begin(info.JobID, path(info.Input.DiskFileNum))
 	}
 	l.BlobFileRewriteEnd = func(info pebble.BlobFileRewriteInfo) {
-		d.rewrites.end(info.JobID)
+		d.rewrites.end(info.JobID, info.Err == nil)
 		if info.Err != nil && !errors.Is(info.Err, pebble.ErrCancelledCompaction) && !d.blobs.damaged.Swap(true) {
 			say("a file cannot be written anew, and until the next start none is, so that more of the disk is used: %v", info.Err)
 		}

@@ -70,6 +70,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock, cache *pebble.Cache) 
 		Logger:                      pebbleLogger{r, d.failure},
 		EventListener:               listener(heard, d.failure, &d.bad),
 	}
+	d.rewrites.room = reserveFor(p.MemTableSize)
 	p.MaxManifestFileSize = int64(p.MemTableSize / manifestPart)
 	p.Experimental.FileCacheShards = max(1, p.MaxOpenFiles/shardFiles)
 	p.Local.ReadaheadConfig = objstorageprovider.NewReadaheadConfig()
@@ -77,13 +78,9 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock, cache *pebble.Cache) 
 	d.listen(p.EventListener, r.say)
 	p.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return compression })
 	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
-		garbage := 0.1
-		if d.blobs.damaged.Load() {
-			garbage = 1 // disables blob file rewrites
-		}
 		return pebble.ValueSeparationPolicy{
 			Enabled: true, MinimumSize: separateFrom, MaxBlobReferenceDepth: blobDepth, RewriteMinimumAge: time.Second,
-			TargetGarbageRatio: garbage,
+			TargetGarbageRatio: d.garbageRatio(),
 		}
 	}
 	return p

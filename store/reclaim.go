@@ -45,9 +45,11 @@ const (
 	pinnedFlushes = 8
 )
 
-// newReclaimer reserves space for a new log, a flushed memtable, and a rewritten blob file.
+// reserveFor returns the space for a new log, a flushed memtable, and a rewritten blob file.
+func reserveFor(memTableBytes uint64) uint64 { return 2*memTableBytes + fileBytes }
+
 func newReclaimer(memTableBytes uint64) *reclaimer {
-	r := &reclaimer{requests: make(chan struct{}, 1), flush: make(chan struct{}, 1), room: 2*memTableBytes + fileBytes, large: memTableBytes / 4}
+	r := &reclaimer{requests: make(chan struct{}, 1), flush: make(chan struct{}, 1), room: reserveFor(memTableBytes), large: memTableBytes / 4}
 	r.pinned.Store(pinnedFlushes) // for batches replayed from the log
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
@@ -62,7 +64,9 @@ func (s *Store) Reclaim(needed int64) {
 
 // FreeSpace requests that the space of all removed data be reclaimed, however little, including what an earlier process left. It does not block.
 func (s *Store) FreeSpace() {
-	if r := s.reclaimer; s.mayCompact(s.free()) && !r.tidy.Swap(true) {
+	s.disk.rewrites.hurry(s.disk.now())
+	_ = s.DB.NewSnapshot().Close() // never fails; it makes an idle Pebble look for files to rewrite, and unlike a flush writes nothing
+	if r := s.reclaimer; s.mayCompact(s.disk.free()) && !r.tidy.Swap(true) {
 		r.urgent.Store(true)
 		r.request()
 	}
@@ -105,27 +109,27 @@ func (s *Store) MakeRoom() bool {
 	if s.ShortOfRoom() {
 		s.checkMaintenance(s.compact())
 	}
-	return s.free() >= s.reclaimer.room
+	return s.disk.free() >= s.reclaimer.room
 }
 
 // ShortOfRoom reports whether MakeRoom would compact. It does not block.
 func (s *Store) ShortOfRoom() bool {
-	free := s.free()
+	free := s.disk.free()
 	return free < 2*s.reclaimer.room && s.Stuck() == nil && s.mayCompact(free)
 }
 
 // Spare returns the free bytes of the disk beyond the store's own reserve. It does not block.
-func (s *Store) Spare() uint64 { return max(s.free(), s.reclaimer.room) - s.reclaimer.room }
+func (s *Store) Spare() uint64 { return max(s.disk.free(), s.reclaimer.room) - s.reclaimer.room }
 
 // SpareAtMost is Spare for writes that cannot wait: it leaves only a quarter of the reserve, and the space to flush the memtables.
 func (s *Store) SpareAtMost() uint64 {
 	least := s.reclaimer.room/4 + s.DB.Metrics().WAL.Size
-	return max(s.free(), least) - least
+	return max(s.disk.free(), least) - least
 }
 
 // free returns the free bytes of the disk; the maximum value if they are unknown.
-func (s *Store) free() uint64 {
-	usage, err := s.disk.GetDiskUsage(s.dir)
+func (d *disk) free() uint64 {
+	usage, err := d.GetDiskUsage(d.dir)
 	if err != nil {
 		return math.MaxUint64
 	}

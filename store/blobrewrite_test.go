@@ -1,0 +1,111 @@
+package store
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/store/keys"
+)
+
+// blobDisk is a disk on which only blob files take space.
+type blobDisk struct {
+	vfs.FS
+	size atomic.Int64
+}
+
+func (d *blobDisk) used() (bytes int64) {
+	names, _ := d.List("data") // none before it is created
+	for _, name := range names {
+		if info, err := d.Stat(d.PathJoin("data", name)); err == nil && strings.HasSuffix(name, blobEnding) {
+			bytes += info.Size()
+		}
+	}
+	return bytes
+}
+
+func (d *blobDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: uint64(max(d.size.Load()-d.used(), 0))}, nil
+}
+
+const blobCount, blobValues, blobBytes = 12, 12, 96 << 10
+
+func blobKey(i int) []byte {
+	from, _ := keys.Groups()
+	return fmt.Appendf(from, "%04d", i)
+}
+
+// fullOfBlobs returns a store with blobCount blob files, and no free space but its reserve.
+func fullOfBlobs(t *testing.T) (*Store, *blobDisk) {
+	d := &blobDisk{FS: vfs.NewMem()}
+	s := openAt(t, d)
+	t.Cleanup(func() { must(t, s.Close()) })
+	value, random := make([]byte, blobBytes/blobValues), rand.NewChaCha8([32]byte{})
+	for file := range blobCount {
+		for i := range blobValues {
+			_, _ = random.Read(value) // it never fails
+			must(t, s.DB.Set(blobKey(file*blobValues+i), value, nil))
+		}
+		must(t, s.DB.Flush())
+	}
+	d.size.Store(d.used() + int64(s.reclaimer.room))
+	return s, d
+}
+
+func (s *Store) removeEvery(t *testing.T, nth int) {
+	for i := 0; i < blobCount*blobValues; i += nth {
+		must(t, s.DB.Delete(blobKey(i), nil))
+	}
+}
+
+// underAlarm asks for space as a disk alarm does for a while. wait moves the clock.
+func (s *Store) underAlarm(wait func(time.Duration)) {
+	for range 2 * blobCount {
+		s.FreeSpace()
+		wait(time.Second)
+	}
+}
+
+// TestPartsOfBlobFilesAreGivenBackWhenAskedFor, although nothing more is written.
+func TestPartsOfBlobFilesAreGivenBackWhenAskedFor(t *testing.T) {
+	for name, c := range map[string]struct {
+		age   time.Duration
+		every int
+	}{"a small part": {time.Minute, blobValues}, "of new files": {0, 2}} {
+		synctest.Test(t, func(t *testing.T) {
+			s, d := fullOfBlobs(t)
+			before := d.used()
+			time.Sleep(c.age)
+			s.removeEvery(t, c.every)
+			s.underAlarm(time.Sleep)
+			if live := before - before/int64(c.every); d.used() > live+live/25 {
+				t.Errorf("%s: %d bytes take %d", name, live, d.used())
+			}
+		})
+	}
+}
+
+// TestRewritesDoNotFillTheDisk while a long read, such as that for a snapshot, keeps the old files.
+func TestRewritesDoNotFillTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, d := fullOfBlobs(t)
+		before := d.used()
+		time.Sleep(time.Minute)
+		it, err := s.DB.NewIter(nil)
+		must(t, err)
+		s.removeEvery(t, 2)
+		if s.underAlarm(time.Sleep); d.used() > before+2*blobBytes {
+			t.Errorf("%d bytes of the reserve are taken", d.used()-before)
+		}
+		must(t, it.Close())
+		if s.underAlarm(time.Sleep); d.used() > before*6/10 {
+			t.Errorf("%d of %d bytes stay after the read", d.used(), before)
+		}
+	})
+}
