@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 	"sync/atomic"
+	"time"
 
 	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
@@ -22,6 +23,8 @@ const (
 	// so between these bounds a round is as large as the machine's state.
 	packLeast = 512 << 10
 	packMost  = 4 << 20
+	// packPause is how long a round waits if those of other groups take all the room.
+	packPause = 20 * time.Millisecond
 	// stateShare: a state is not written again before the log has grown by this many times its size.
 	stateShare = 4
 	// sinceMax bounds the log after the newest snapshot, in units of Options.SnapshotBytes: it is replayed at a start.
@@ -261,7 +264,8 @@ func (a *applier) packRound(index uint64, in *entries.Store) {
 	if a.entries != in {
 		return
 	}
-	if !a.hasToPack() || a.member.host.Store.Spare() == 0 {
+	h := a.member.host
+	if !a.hasToPack() || h.Store.Spare() == 0 {
 		a.segments.Join(index)
 		a.deadLeft = min(a.segments.Dead(), max(a.deadSeen, 0))
 		a.bare = a.short && len(a.sparse) == 0
@@ -276,6 +280,12 @@ func (a *applier) packRound(index uint64, in *entries.Store) {
 	for n < len(a.sparse) && (n == 0 || bytes+a.sparse[n].Live() <= most) {
 		bytes += a.sparse[n].Live()
 		n++
+	}
+	all := h.copying.Add(bytes)
+	defer h.copying.Add(-bytes)
+	if all > bytes && uint64(2*all) > h.Store.Spare() { // copies count twice, like an intake
+		h.soon(packPause, func() { a.do(func() { a.pack(index, in) }) })
+		return
 	}
 	round := a.sparse[:n]
 	a.sparse = a.sparse[n:]

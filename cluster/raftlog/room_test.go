@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -69,19 +70,26 @@ const halvesBytes = 8 << 20
 // fillHalves writes halvesBytes, of which half is dead, to a disk with so many bytes free.
 func fillHalves(t *testing.T, free uint64, o Options) (*node, *halves, *smallDisk) {
 	t.Helper()
-	const size = 64 << 10
 	disk := &smallDisk{FS: vfs.NewMem()}
 	disk.free.Store(free)
-	n, h, random := start(t, disk, o), &halves{}, rand.NewChaCha8([32]byte{})
+	n := start(t, disk, o)
+	return n, n.halves(t, 1), disk
+}
+
+// halves opens a group, and writes halvesBytes to it.
+func (n *node) halves(t *testing.T, group uint64) *halves {
+	t.Helper()
+	const size = 64 << 10
+	h, random := &halves{}, rand.NewChaCha8([32]byte{})
 	h.applied = make(chan []byte, 1)
-	h.log = n.open(1, h)
+	h.log = n.open(group, h)
 	for i := range halvesBytes / size {
 		data := make([]byte, size)
 		_, _ = random.Read(data) // it never fails
 		must(t, h.log.Propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: uint64(i + 1)}, Data: data}))
 		<-h.applied
 	}
-	return n, h, disk
+	return h
 }
 
 // settled waits until no snapshot is written and nothing is packed.
@@ -102,6 +110,29 @@ func TestPackingDoesNotFillTheDisk(t *testing.T) {
 		}
 		n.stop()
 	}
+}
+
+// TestGroupsDoNotPackIntoTheSameRoom: a disk alarm starts them all at once, and the free space shows no copy before it is written.
+func TestGroupsDoNotPackIntoTheSameRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, first, disk := fillHalves(t, 30<<20, Options{})
+		defer n.stop()
+		var copying atomic.Int32
+		read := make(chan struct{})
+		for _, h := range []*halves{first, n.halves(t, 2)} {
+			on(t, h.log, func() { h.asked = func() { copying.Add(1); <-read } })
+		}
+		synctest.Wait()
+		disk.free.Store(disk.free.Load() - n.store.Spare() + 1)
+		n.host.FreeSpace()
+		if time.Sleep(time.Second); copying.Load() != 1 {
+			t.Errorf("%d groups copy at once", copying.Load())
+		}
+		close(read)
+		if time.Sleep(5 * time.Second); n.host.HeldBytes() > 2*halvesBytes*5/8 {
+			t.Errorf("%d of %d bytes are held, and half of them live", n.host.HeldBytes(), 2*halvesBytes)
+		}
+	})
 }
 
 // TestWhatIsDeadIsFreedWhenAskedFor, though it is less than may lie on the disk, and also if there was no room at first.
