@@ -23,12 +23,13 @@ type Monitor struct {
 	// DiskFree returns the bytes free on the data directory's disk. Below DiskLimit the alarm is raised; 0: no limit.
 	DiskFree  func() (uint64, error)
 	DiskLimit uint64
-	// FreeDisk reclaims unused disk space. It is called at each check while the alarm is raised or near. May be nil.
+	// FreeDisk reclaims unused disk space. It is called at each check while the alarm is raised, and now and then while it is near. May be nil.
 	FreeDisk func()
 	Logger   zerolog.Logger
 
 	unknown  [kinds]bool   // the last measurement failed
 	relieved int           // checks since Relieve
+	near     int           // checks near the disk alarm since it was last raised
 	left     uint64        // bytes until the disk alarm at the last check; 0: it is raised, or there is no limit
 	since    time.Duration // since the last memory check
 }
@@ -87,7 +88,7 @@ func (m *Monitor) Check() {
 		}
 	}
 	m.checkDisk()
-	if m.FreeDisk != nil && (m.Alarms.Raised(Disk) || m.nearDiskAlarm()) {
+	if m.FreeDisk != nil && m.freeDiskDue() {
 		m.FreeDisk()
 	}
 }
@@ -101,11 +102,28 @@ func (m *Monitor) checkDisk() {
 	m.left = max(free+1, m.DiskLimit) - m.DiskLimit
 }
 
+// NearShare sets the margin, 1/NearShare, within which a resource is near its alarm. The doctor warns of that.
+const NearShare = 5
+
 // nearMost is about as much as the store may leave unreclaimed. Further from the alarm, to reclaim it would only cost throughput.
 const nearMost = 128 << 20
 
-// nearDiskAlarm reports whether the free space exceeds the limit by a fifth of it at most. The doctor warns of that.
-func (m *Monitor) nearDiskAlarm() bool { return m.left > 0 && m.left <= min(m.DiskLimit/5, nearMost) }
+// nearEvery is the number of checks between calls of FreeDisk, once the alarm has been near for as many. While publishers go on, each call
+// costs a compaction of the whole store's keys.
+const nearEvery = 10
+
+// freeDiskDue counts a check, and reports whether it should call FreeDisk.
+func (m *Monitor) freeDiskDue() bool {
+	if m.Alarms.Raised(Disk) {
+		m.near = 0
+		return true
+	}
+	if m.left == 0 || m.left > min(m.DiskLimit/NearShare, nearMost) {
+		return false
+	}
+	m.near++
+	return m.near < nearEvery || m.near%nearEvery == 0
+}
 
 // reliefSuffices reports whether memory would be within its limit if Relieve freed all that it can.
 func (m *Monitor) reliefSuffices(used uint64) bool {

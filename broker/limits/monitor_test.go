@@ -139,3 +139,18 @@ func TestWhatCannotBeMeasuredIsSaidOnce(t *testing.T) {
 		t.Errorf("the log has %s", said.String())
 	}
 }
+
+// TestSpaceIsSeldomAskedBackWhileTheAlarmStaysNear, until it is raised again.
+func TestSpaceIsSeldomAskedBackWhileTheAlarmStaysNear(t *testing.T) {
+	m := &Monitor{Alarms: &Alarms{}, DiskLimit: 100, Logger: zerolog.Nop()}
+	for _, c := range []struct{ free, checks, calls uint64 }{{110, 10, 10}, {110, 100, 10}, {90, 20, 20}, {110, 10, 10}} {
+		calls := uint64(0)
+		m.DiskFree, m.FreeDisk = func() (uint64, error) { return c.free, nil }, func() { calls++ }
+		for range c.checks {
+			m.Check()
+		}
+		if calls != c.calls {
+			t.Errorf("%+v: %d calls", c, calls)
+		}
+	}
+}

@@ -133,10 +133,10 @@ func (s *API) held() (list []string) {
 func (s *API) low() []string {
 	list := []string{}
 	memory, disk := s.Limits()
-	if used, err := limits.ResidentMemory(); err == nil && memory > 0 && float64(used)*nearAlarm > float64(memory) {
+	if used, err := limits.ResidentMemory(); err == nil && memory > 0 && used+used/limits.NearShare > memory {
 		list = append(list, limits.Memory.String())
 	}
-	if free, _, err := limits.DiskSpace(s.DataDir); err == nil && disk > 0 && float64(free) < float64(disk)*nearAlarm {
+	if free, _, err := limits.DiskSpace(s.DataDir); err == nil && disk > 0 && free < disk+disk/limits.NearShare {
 		list = append(list, limits.Disk.String())
 	}
 	return list

@@ -35,7 +35,6 @@ const (
 	caEndsSoon   = 180 * 24 * time.Hour // the same for the CA: replacing it requires stopping all nodes
 	diskStalls   = 2 * time.Second      // a write that takes this long is reported
 	diskHangs    = 10 * time.Second     // after this long, clients should use another node
-	nearAlarm    = 1.2                  // safety factor between memory or disk use and its alarm
 )
 
 // remedyOf returns the advice for a limit that is throttling clients.
