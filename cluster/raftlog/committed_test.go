@@ -103,3 +103,29 @@ func TestACommitIsAdoptedOnlyForTheSameEntry(t *testing.T) {
 		})
 	}
 }
+
+// TestANoticeCarriesItsSendersTerm: an entry may be committed in a later term than its own. The notice is no sign of a leader, and an
+// older one does not replace it.
+func TestANoticeCarriesItsSendersTerm(t *testing.T) {
+	c := proposedChange(t, []uint64{1, 2, 3}, []uint64{1, 2, 3, 4}, 4)
+	must(t, c.run(2*heartbeatTicks))
+	s := c.stage
+	sender, receiver := s.actors[2].member, s.actors[3].member
+	want := commitNotice{index: sender.log.lastChange, logTerm: sender.log.lastTerm, term: sender.log.lastTerm + 1}
+	must(t, c.transfer(2))
+	must(t, c.run(2*heartbeatTicks))
+	must(t, s.actors[3].tick())
+	heard := receiver.heard[2]
+
+	var r round
+	sender.tellCommitted(&r)
+	r.out.send(sender.host.Network)
+	must(t, s.carry(2, 3, 1<<20))
+	receiver.hearCommitted(&raftpb.Message{Index: new(want.index - 1)})
+	if receiver.notice != want {
+		t.Errorf("the notice is %+v, want %+v", receiver.notice, want)
+	}
+	if receiver.heard[2] != heard {
+		t.Error("the notice postpones the election of its sender's successor")
+	}
+}
