@@ -64,6 +64,7 @@ type Broker struct {
 	targets          atomic.Pointer[targets]      // cache for TargetSizes; nil until first used
 	operators        atomic.Pointer[http.Handler] // handles requests relayed from other nodes
 	lateQueues       atomic.Int64                 // queues that have ended but are still in the metadata
+	removals         chan struct{}                // semaphore for the attempts to remove queues that have ended
 	clockOffset      atomic.Int64                 // how far the cluster's system clocks are ahead of Config.Clock
 
 	mu        sync.Mutex // guards what follows
@@ -85,7 +86,7 @@ func Start(ctx context.Context, config Config) (*Broker, error) {
 	}
 	b := &Broker{masterChanged: make(chan struct{}, 1), config: config, registry: session.NewRegistry(config.MaxConnections)}
 	b.registry.Node, b.registry.ChannelLimit = config.NodeName, config.Caps.Channels
-	b.closed = make(chan struct{})
+	b.closed, b.removals = make(chan struct{}), make(chan struct{}, removalsMax)
 	b.config.Fatal = func(err error) {
 		b.failed.Store(true)
 		config.Fatal(err)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -36,8 +37,25 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 // removeTime bounds an attempt to delete such a queue. A new leader of its group waits one second longer before it fences the store.
 const removeTime = 5 * time.Second
 
+// Thousands of queues may end at once. If all their attempts waited in the Editor, other changes would time out behind them, and some
+// attempts would reach the store with no time left, which fails their whole batch.
+const (
+	// removalsMax is how many attempts are made at a time: enough to fill the Editor's batches.
+	removalsMax = 128
+	// removalWait is how much of its removeTime an attempt may wait for those. Then it fails, having sent nothing.
+	removalWait = 2 * time.Second
+)
+
+var errManyRemovals = errors.New("too many other queues are being removed")
+
 // removeEnded makes one attempt. Its time counts from when this node decided on it as the leader.
 func (b *Broker) removeEnded(ctx context.Context, q *topology.Queue, decided time.Time) error {
+	select {
+	case b.removals <- struct{}{}:
+		defer func() { <-b.removals }()
+	case <-time.After(time.Until(decided.Add(removalWait))):
+		return errManyRemovals
+	}
 	ctx, cancel := context.WithDeadline(ctx, decided.Add(removeTime))
 	defer cancel()
 	return b.editor.DeleteQueue(ctx, q.VHost, q.Name, q.ID, nil)

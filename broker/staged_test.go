@@ -27,6 +27,7 @@ type stage struct {
 	lines   [3][3]lane // by sender and receiver
 	watches [3]lane    // changes of the metadata on their way to each broker
 	fences  lane       // writes of the fence; only a test that holds it lets it go
+	store   storeLoad
 }
 
 func newStage(t *testing.T, nodes int, advance func(time.Duration)) *stage {
@@ -35,7 +36,7 @@ func newStage(t *testing.T, nodes int, advance func(time.Duration)) *stage {
 	alive, logger := map[uint64]uint64{}, zerolog.New(s)
 	for i := range uint64(nodes) {
 		n := stagedNode{s, i + 1}
-		config := Config{Node: n.id, NoClients: true, Logger: &logger, Log: n, Meta: stagedMeta{shared, &s.watches[i]}, Groups: len(s.logs), TransientGroups: 1, LoopbackOnly: []string{}}
+		config := Config{Node: n.id, NoClients: true, Logger: &logger, Log: n, Meta: stagedMeta{shared, &s.watches[i], &s.store}, Groups: len(s.logs), TransientGroups: 1, LoopbackOnly: []string{}}
 		config.Permit = map[string]bool{"global_qos": true, "transient_nonexcl_queues": true}
 		if alive[n.id] = 100; nodes > 1 {
 			config.Cluster = n.cluster()
@@ -152,6 +153,7 @@ func (l *lane) run() {
 type stagedMeta struct {
 	*meta.Memory
 	changes *lane
+	load    *storeLoad
 }
 
 func (m stagedMeta) Load(ctx context.Context, watch func(meta.Event)) ([]meta.KV, int64, error) {
@@ -159,6 +161,9 @@ func (m stagedMeta) Load(ctx context.Context, watch func(meta.Event)) ([]meta.KV
 }
 
 func (m stagedMeta) Commit(ctx context.Context, t meta.Txn, durable func(error)) (int64, error) {
+	if err := m.load.take(ctx, t); err != nil {
+		return 0, err
+	}
 	m.changes.hold(false) // a node that writes reaches the store
 	revision, err := m.Memory.Commit(ctx, t, nil)
 	seen := make(chan struct{})

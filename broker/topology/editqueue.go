@@ -295,8 +295,37 @@ func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64,
 	})
 }
 
-// DeleteQueues removes several queues of a vhost together, such as those a connection owned.
+// DeleteQueues removes several queues of a vhost, such as those a connection owned. A change holds up all others of its node, so in a
+// cluster it makes many small ones, and a failure may leave some of the queues.
 func (e *Editor) DeleteQueues(ctx context.Context, vhost string, ids []uint64, durable func(error)) error {
+	for e.Shared {
+		n := e.Catalog().fitInOneChange(ids)
+		if n == len(ids) {
+			break
+		}
+		if err := e.deleteTogether(ctx, vhost, ids[:n], nil); err != nil {
+			return err
+		}
+		ids = ids[n:]
+	}
+	return e.deleteTogether(ctx, vhost, ids, durable)
+}
+
+// fitInOneChange returns how many of the first queues fit in one transaction of etcd, with their bindings. The first always fits.
+func (c *Catalog) fitInOneChange(ids []uint64) int {
+	keys := 0
+	for i, id := range ids {
+		if q := c.QueueByID(id); q != nil {
+			keys += 1 + q.BindingCount()
+		}
+		if keys > batchSize {
+			return max(i, 1)
+		}
+	}
+	return len(ids)
+}
+
+func (e *Editor) deleteTogether(ctx context.Context, vhost string, ids []uint64, durable func(error)) error {
 	return e.editInLine(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
 		if v == nil {
