@@ -81,9 +81,10 @@ SEED ?= 1
 sim:
 	$(GO) test -run 'TestCrashes' -v -count=1 -timeout 60m ./cluster/raftlog -args -crashes 20000 -seed $(SEED)
 
-## sim-cluster: 1,000 seeds of three nodes that crash, hang, are cut off and replaced; SEED=N for others
+## sim-cluster: 1,000 seeds of three nodes that crash, hang, are cut off and replaced (SEED=N for others), and a death at each step of a change of members
 sim-cluster:
 	$(GO) test -run 'TestSimulation' -v -count=1 -timeout 60m ./cluster/raftlog -args -simulations 1000 -simulation $(SEED)
+	$(GO) test -run 'TestOneLossDuringAChange' -count=1 -timeout 60m ./cluster/raftlog -args -loss-orders 6
 
 ## torture: a broker that is killed 100 times while it is published to and consumed from
 torture:
