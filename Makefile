@@ -81,10 +81,9 @@ SEED ?= 1
 sim:
 	$(GO) test -run 'TestCrashes' -v -count=1 -timeout 60m ./cluster/raftlog -args -crashes 20000 -seed $(SEED)
 
-## sim-cluster: 1,000 seeds of three nodes that crash, hang, are cut off and replaced (SEED=N for others), and a death at each step of a change of members
+## sim-cluster: 1,000 seeds of three nodes that crash, hang, are cut off and replaced; SEED=N for others
 sim-cluster:
 	$(GO) test -run 'TestSimulation' -v -count=1 -timeout 60m ./cluster/raftlog -args -simulations 1000 -simulation $(SEED)
-	$(GO) test -run 'TestOneLossDuringAChange' -count=1 -timeout 60m ./cluster/raftlog -args -loss-orders 6
 
 ## torture: a broker that is killed 100 times while it is published to and consumed from
 torture:
@@ -114,6 +113,7 @@ balancer-test:
 nightly: portable test-32 test-packages test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
 	$(MAKE) check-history HISTORY="60m 120m"
 	$(MAKE) power-test POWER=2m DRIVES="ext4 ext4,data=writeback,nodelalloc xfs btrfs"
+	$(GO) test -run 'TestOneLossDuringAChange' -count=1 -timeout 60m ./cluster/raftlog -args -loss-orders 6
 	$(MAKE) fuzz FUZZTIME=2m
 
 # The version that users have. Its programs are built from the repository's history.
