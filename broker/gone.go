@@ -37,7 +37,7 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 // removeTime bounds an attempt to delete such a queue. A new leader of its group waits one second longer before it fences the store.
 const removeTime = 5 * time.Second
 
-// Thousands of queues may end at once. If all their attempts waited in the Editor, other changes would time out behind them, and some
+// Thousands of queues may end at once in a cluster. If all their attempts waited in the Editor, other changes would time out behind them, and some
 // attempts would reach the store with no time left, which fails their whole batch.
 const (
 	// removalsMax is how many attempts are made at a time: enough to fill the Editor's batches.
@@ -50,11 +50,13 @@ var errManyRemovals = errors.New("too many other queues are being removed")
 
 // removeEnded makes one attempt. Its time counts from when this node decided on it as the leader.
 func (b *Broker) removeEnded(ctx context.Context, q *topology.Queue, decided time.Time) error {
-	select {
-	case b.removals <- struct{}{}:
-		defer func() { <-b.removals }()
-	case <-time.After(time.Until(decided.Add(removalWait))):
-		return errManyRemovals
+	if b.editor.Shared {
+		select {
+		case b.removals <- struct{}{}:
+			defer func() { <-b.removals }()
+		case <-time.After(time.Until(decided.Add(removalWait))):
+			return errManyRemovals
+		}
 	}
 	ctx, cancel := context.WithDeadline(ctx, decided.Add(removeTime))
 	defer cancel()
