@@ -20,7 +20,7 @@ import (
 
 // Pebble rewrites a blob file to drop the values that are no longer referenced. If it meets damage while reading the old file, it panics,
 // either immediately or when the store is closed. It does not panic if the new file cannot be created, so creation fails unless the old
-// file is intact.
+// file is intact. It also fails if the disk may not hold the new file, since a failed write ends the process.
 
 // blobRewrites tracks the blob files that are being rewritten.
 type blobRewrites struct {
@@ -28,6 +28,7 @@ type blobRewrites struct {
 	files       map[int]string // by job
 	replaced    []string       // by a rewrite, and not deleted yet
 	urgentUntil time.Time
+	pausedUntil time.Time
 	room        uint64 // the store's reserve; constant
 }
 
@@ -41,15 +42,19 @@ const (
 // urgentTime is for how long garbageUrgent holds after Store.FreeSpace.
 const urgentTime = 2 * time.Second
 
+// rewritePause is for how long rewrites are disabled after one did not fit: Pebble would retry immediately.
+const rewritePause = time.Second
+
 // garbageRatio returns the part of blob files that may be garbage now. A long read keeps the files that were replaced since it began, so
 // that rewrites only take space. They then stop at the reserve.
 func (d *disk) garbageRatio() float64 {
 	a := &d.rewrites
 	a.mu.Lock()
-	kept, urgentUntil := len(a.replaced) > 1, a.urgentUntil // the last one may be about to be deleted
+	kept := len(a.replaced) > 1 // the last one may be about to be deleted
+	urgentUntil, pausedUntil := a.urgentUntil, a.pausedUntil
 	a.mu.Unlock()
 	switch {
-	case d.blobs.damaged.Load(), kept && d.free() < a.room:
+	case d.blobs.damaged.Load(), d.now().Before(pausedUntil), kept && d.free() < a.room:
 		return garbageAll
 	case d.now().Before(urgentUntil):
 		return garbageUrgent
@@ -61,6 +66,12 @@ func (a *blobRewrites) hurry(now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.urgentUntil = now.Add(urgentTime)
+}
+
+func (a *blobRewrites) pause(now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.pausedUntil = now.Add(rewritePause)
 }
 
 func (a *blobRewrites) begin(job int, file string) {
@@ -107,8 +118,8 @@ func (d *disk) listen(l *pebble.EventListener, say func(format string, args ...a
 // RewritesBlobs reports whether blob files that are partly garbage are rewritten. That ends when damage is met.
 func (s *Store) RewritesBlobs() bool { return !s.disk.blobs.damaged.Load() }
 
-// mayCreate returns an error for a new blob file if the file that it replaces is damaged. Pebble does not reveal which file that is, so all
-// files being rewritten are checked: they are few.
+// mayCreate returns an error for a new blob file if the file that it replaces is damaged or too large. Pebble does not reveal which file
+// that is, so all files being rewritten are checked: they are few.
 func (d *disk) mayCreate(name string) error {
 	if !strings.HasSuffix(name, blobEnding) || !inBlobRewrite() {
 		return nil
@@ -120,11 +131,21 @@ func (d *disk) mayCreate(name string) error {
 	}
 	d.rewrites.mu.Unlock()
 	for _, file := range files {
+		if d.lacksRoomToRewrite(file) {
+			d.rewrites.pause(d.now())
+			return pebble.ErrCancelledCompaction
+		}
 		if err := d.readBlob(file); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// lacksRoomToRewrite reports whether less is free than a file's size, and a quarter more for what else is written meanwhile.
+func (d *disk) lacksRoomToRewrite(name string) bool {
+	info, err := d.Stat(name) // readBlob reports a missing file
+	return err == nil && d.free() < uint64(info.Size()+info.Size()/4)
 }
 
 // inBlobRewrite reports whether the call stack is that of a blob file rewrite, as opposed to the writing of a new blob file.

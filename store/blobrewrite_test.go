@@ -17,7 +17,16 @@ import (
 // blobDisk is a disk on which only blob files take space.
 type blobDisk struct {
 	vfs.FS
-	size atomic.Int64
+	size       atomic.Int64
+	overfilled atomic.Bool
+}
+
+// Remove notes whether the disk has held more than its size: nothing else frees space.
+func (d *blobDisk) Remove(name string) error {
+	if size := d.size.Load(); size > 0 && d.used() > size {
+		d.overfilled.Store(true)
+	}
+	return d.FS.Remove(name)
 }
 
 func (d *blobDisk) used() (bytes int64) {
@@ -106,6 +115,24 @@ func TestRewritesDoNotFillTheDisk(t *testing.T) {
 		must(t, it.Close())
 		if s.underAlarm(time.Sleep); d.used() > before*6/10 {
 			t.Errorf("%d of %d bytes stay after the read", d.used(), before)
+		}
+	})
+}
+
+// TestARewriteWaitsUntilItFits: a write that fails would end the process.
+func TestARewriteWaitsUntilItFits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, d := fullOfBlobs(t)
+		before := d.used()
+		d.size.Store(before + blobBytes/4)
+		s.removeEvery(t, 2)
+		must(t, s.compact())
+		if s.underAlarm(time.Sleep); d.overfilled.Load() {
+			t.Error("more was written than the disk holds")
+		}
+		d.size.Store(before + blobBytes*3/2)
+		if s.underAlarm(time.Sleep); d.used() > before*6/10 {
+			t.Errorf("%d of %d bytes stay although a file fits", d.used(), before)
 		}
 	})
 }
