@@ -169,3 +169,34 @@ func TestSmallAppendsDoNotFillTheDisk(t *testing.T) {
 	}
 	must(t, p.stage.end())
 }
+
+// TestAMissedEntryIsTakenOnlyIfItFits, whether beside the store's reserve or, for a group that needs the member, within it.
+func TestAMissedEntryIsTakenOnlyIfItFits(t *testing.T) {
+	for _, needed := range []bool{false, true} {
+		p, full := fullAndBehind(t, 1<<30)
+		spare, ticks := full.store.Spare(), electionTicks
+		if needed {
+			spare, ticks = full.store.SpareAtMost(), 2*int(roomTicks)
+		}
+		full.space.free.Store(1<<30 - spare + roomLeast)
+		if must(t, p.run(ticks)); full.machine.state.Count > 0 || !full.member.unfit() {
+			t.Errorf("needed: %v; the entry is taken, or the copy is not given up:\n%s", needed, p.status())
+		}
+		must(t, p.stage.end())
+	}
+}
+
+// TestAFullDiskGivesUpItsCopyOnceTheGroupHasGrown, though it could not when it ran full.
+func TestAFullDiskGivesUpItsCopyOnceTheGroupHasGrown(t *testing.T) {
+	p, full := fullAndBehind(t, 0)
+	must(t, full.host.Reach(theGroup, []uint64{1, 3}))
+	if must(t, p.run(2*int(roomTicks))); full.member.unfit() {
+		t.Fatal("one of two copies is given up")
+	}
+	must(t, full.host.Reach(theGroup, []uint64{1, 2, 3}))
+	full.space.free.Store(reserveOnly)
+	if must(t, p.run(2*int(intakeTicks))); !full.member.unfit() || full.machine.state.Count > 0 {
+		t.Errorf("the entry is taken, or the copy is not given up:\n%s", p.status())
+	}
+	must(t, p.stage.end())
+}

@@ -61,7 +61,7 @@ func (m *member) hasRoomFor(message *raftpb.Message) bool {
 		size += uint64(len(e.GetData()))
 	}
 	if size >= roomLeast {
-		if !m.worker.intake.admit(m.worker.ticks, size, m.claimRoom()) {
+		if !m.worker.intake.admit(m.worker.ticks, size, m.claimRoom(2*size)) {
 			return false
 		}
 		size = 0
@@ -70,13 +70,13 @@ func (m *member) hasRoomFor(message *raftpb.Message) bool {
 	return true
 }
 
-// claimRoom returns the bytes that missed entries may take. If only the store's reserve is left, it gives up the copy. A member that
-// is needed nonetheless may use the reserve, but not all of it: the process would end. owner: worker
-func (m *member) claimRoom() uint64 {
-	if spare := m.host.Store.Spare(); spare > 0 {
+// claimRoom returns the bytes that missed entries may take. If wanted bytes would cut into the store's reserve, it gives up the copy.
+// A member that is needed nonetheless may use the reserve, but not all of it: the process would end. owner: worker
+func (m *member) claimRoom(wanted uint64) uint64 {
+	if spare := m.host.Store.Spare(); spare >= wanted {
 		return spare
 	}
-	if m.fullUntil == 0 {
+	if m.fullUntil == 0 || m.replaceable() && m.Damage() == nil { // the group may have grown since the disk ran full
 		m.fullUntil = m.worker.ticks + roomTicks
 		m.giveUpForRoom()
 	}
@@ -115,17 +115,19 @@ func (i *intake) admit(now, size, spare uint64) bool {
 	if now >= i.until {
 		*i = intake{until: now + intakeTicks}
 	}
-	if 2*i.bytes >= spare {
+	if 2*(i.bytes+size) > spare {
 		return false
 	}
 	i.bytes += size
 	return true
 }
 
-// giveUpForRoom has the copy replaced. In a group of fewer than three a voter may not be, and would count as damaged until a restart. owner: worker
+// giveUpForRoom has the copy replaced, if it can be. owner: worker
 func (m *member) giveUpForRoom() {
-	if cmp.Or(len(m.wantVoters), len(m.log.conf.Voters)) < 3 {
-		return
+	if m.replaceable() {
+		m.damaged(oplog.ErrOutdated)
 	}
-	m.damaged(oplog.ErrOutdated)
 }
+
+// replaceable is false in a group of fewer than three, where a voter that gave up its copy might count as damaged until a restart. owner: worker
+func (m *member) replaceable() bool { return cmp.Or(len(m.wantVoters), len(m.log.conf.Voters)) >= 3 }
