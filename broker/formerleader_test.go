@@ -7,9 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/warrenmq/warren/broker/queue"
-	"github.com/warrenmq/warren/store/oplog"
 )
 
 // heldChanges keeps a node's changes of the metadata in flight until it is closed.
@@ -67,14 +64,7 @@ func TestAConsumerDoesNotStandInForTheFence(t *testing.T) {
 		s.fences.hold(true)
 		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusCreated)
 		time.Sleep(71 * time.Second)
-		q := s.brokers[2].editor.Catalog().VHost("/").Queue("e")
-		var b queue.Batch
-		b.Add(&queue.Declare{Queue: queue.ID(q.ID), VHost: q.VHost, Name: q.Name, Config: *q.Config})
-		b.Add(&queue.Attach{Queue: queue.ID(q.ID), Consumer: 1})
-		leader := s.logs[q.Group-1].leads()
-		if err := s.brokers[leader-1].groups.at(q.Group).Propose(oplog.Batch{From: oplog.Origin{Node: leader, Session: 1000, Seq: 1}, Data: b.Bytes()}); err != nil {
-			t.Fatal(err)
-		}
+		s.attachTo(s.brokers[2].editor.Catalog().VHost("/").Queue("e"))
 		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusServiceUnavailable)
 		s.fences.hold(false)
 		ask(http.MethodPut, "queues/%2F/e", expiring, http.StatusNoContent)

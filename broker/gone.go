@@ -18,7 +18,7 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 	}
 	decided := time.Now()
 	go func() {
-		err := b.removeEnded(context.Background(), q, decided)
+		err := b.attemptRemoval(context.Background(), q, decided, b.removeEnded)
 		done()
 		if err == nil {
 			return
@@ -48,8 +48,8 @@ const (
 
 var errManyRemovals = errors.New("too many other queues are being removed")
 
-// removeEnded makes one attempt. Its time counts from when this node decided on it as the leader.
-func (b *Broker) removeEnded(ctx context.Context, q *topology.Queue, decided time.Time) error {
+// attemptRemoval calls remove in its turn. Its time counts from when this node decided on it as the leader.
+func (b *Broker) attemptRemoval(ctx context.Context, q *topology.Queue, decided time.Time, remove func(context.Context, *topology.Queue) error) error {
 	if b.editor.Shared {
 		select {
 		case b.removals <- struct{}{}:
@@ -60,7 +60,43 @@ func (b *Broker) removeEnded(ctx context.Context, q *topology.Queue, decided tim
 	}
 	ctx, cancel := context.WithDeadline(ctx, decided.Add(removeTime))
 	defer cancel()
+	return remove(ctx, q)
+}
+
+func (b *Broker) removeEnded(ctx context.Context, q *topology.Queue) error {
 	return b.editor.DeleteQueue(ctx, q.VHost, q.Name, q.ID, nil)
+}
+
+// consumersEvery is how often an attempt that waits for the metadata looks for consumers.
+const consumersEvery = 100 * time.Millisecond
+
+var errMayBeUsed = errors.New("the queue may have a consumer again")
+
+// removeUnused is removeEnded for a queue that may have come back. It gives up when it sees a consumer, but cannot recall a change that
+// the store already has.
+func (b *Broker) removeUnused(ctx context.Context, q *topology.Queue) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	unused := func() bool {
+		counts, known := b.askQueue(ctx, q)
+		return known && counts.Consumers == 0
+	}
+	if !unused() {
+		return errMayBeUsed
+	}
+	result := make(chan error, 1)
+	go func() { result <- b.removeEnded(ctx, q) }()
+	for next := time.Tick(consumersEvery); ; {
+		select {
+		case err := <-result:
+			return err
+		case <-next:
+			if b.groups.has(q) && !unused() {
+				cancel()
+				return <-result
+			}
+		}
+	}
 }
 
 // lateEvery is the interval between attempts to delete such a queue.
@@ -80,7 +116,7 @@ func (b *Broker) removeLate(q *topology.Queue) {
 			}
 			return
 		}
-		if known && b.removeEnded(b.running, q, decided) == nil {
+		if known && b.attemptRemoval(b.running, q, decided, b.removeUnused) == nil {
 			return
 		}
 	}
