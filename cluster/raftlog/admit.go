@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -16,6 +17,10 @@ const msgNoMember = raftpb.MsgUnreachable
 // msgStillMember asks a leader whether the sender is still a member; the only answer is msgNoMember. It also reuses a type that raft never
 // sends to another node, so in versions that do not know the question raft rejects it.
 const msgStillMember = raftpb.MsgSnapStatus
+
+// askingIndex marks a pre-vote that stands for msgStillMember, since the first release sends msgNoMember only to a node that requests a
+// vote. Nobody grants it: its log term is 0.
+const askingIndex uint64 = math.MaxUint64
 
 // admits inspects an incoming message, and reports whether to pass it to raft. owner: worker
 func (m *member) admits(r *round, message *raftpb.Message) bool {
@@ -49,8 +54,8 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 		}
 		return false
 	case raftpb.MsgPreVote, raftpb.MsgVote:
-		if m.log.blank() {
-			return false // it does not know the votes of an earlier member with its id
+		if m.log.blank() || message.GetIndex() == askingIndex {
+			return false // a blank member does not know the votes of an earlier member with its id
 		}
 		if message.GetIndex() <= m.raft.BasicStatus().Applied { // otherwise entries not yet applied here may have added the candidate
 			m.notifyNonMember(r, from)
@@ -142,8 +147,12 @@ func (m *member) askIfMember(r *round) {
 		}
 		m.forgetLeader()
 	}
+	voters := m.log.conf.Voters
 	for _, to := range m.wantVoters {
 		r.send(m, &raftpb.Message{Type: msgStillMember.Enum(), From: &m.host.Node, To: &to})
+		if !slices.Contains(voters, m.host.Node) || !slices.Contains(voters, to) { // otherwise its campaigns ask, and would count the refusal
+			r.send(m, &raftpb.Message{Type: raftpb.MsgPreVote.Enum(), From: &m.host.Node, To: &to, Term: new(uint64(1)), Index: new(askingIndex)})
+		}
 	}
 }
 
