@@ -93,7 +93,7 @@ func TestPerfsFigures(t *testing.T) {
 	p := run(t, t.TempDir(), "--ephemeral")
 	type result struct {
 		Seconds   float64
-		Counts    struct{ Sent, Returned, Received int }
+		Counts    struct{ Sent, Confirmed, Returned, Received int }
 		Intervals []struct{ Seconds float64 }
 		took      float64 // seconds that the command ran
 	}
@@ -118,6 +118,11 @@ func TestPerfsFigures(t *testing.T) {
 		{args: "-p -e none -y 0 -r 100", told: "no exchange 'none'"},
 		{args: "-pi 5 -u kept -C 1", told: "-pi"},
 		{args: "-vr 1:1e-12", told: "VALUE:SECONDS"},
+		{args: "--size-spread -1", told: "--size-spread"},
+		{args: "-u spread -y 0 -C 1000 -c 100 -s 20 --size-spread 160 -qa x-max-length-bytes=50000,x-overflow=reject-publish", right: func(r result) bool {
+			return r.Counts.Confirmed > 400 && r.Counts.Confirmed < 600
+		}},
+		{args: "-C 200 -s 100 --size-spread 300000", right: func(r result) bool { return r.Counts.Received == 200 }},
 		{args: "-vs 1e15:1", told: "--variable-size"},
 		{args: "-d left -y 0 -mp priority=high", told: "a number up to 255"},
 	} {

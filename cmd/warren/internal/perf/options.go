@@ -27,7 +27,7 @@ type options struct {
 	exchange, kind, key            string
 	randomKey, everyQueue          bool
 	binds                          bool // the exchange is declared, and the queues are bound to it
-	size                           int
+	size, sizeSpread               int
 	rate, consumerRate             float64
 	confirm                        int
 	autoAck                        bool
@@ -73,6 +73,7 @@ func parse(args []string) (*options, error) {
 	f.IntVarP(&o.producers, "producers", "x", 1, "how many publish")
 	f.IntVarP(&o.consumers, "consumers", "y", 1, "how many consume")
 	f.IntVarP(&o.size, "size", "s", 0, "body size in bytes; at least 12, because the body carries a timestamp")
+	f.IntVar(&o.sizeSpread, "size-spread", 0, "each body is longer by a random number of bytes, up to this")
 	f.Float64VarP(&o.rate, "rate", "r", -1, "messages per second for each producer; -1: unlimited")
 	f.Float64VarP(&o.consumerRate, "consumer-rate", "R", -1, "maximum messages per second for each consumer")
 	f.IntVarP(&o.confirm, "confirm", "c", -1, "use confirms, with at most this many messages unconfirmed")
@@ -182,6 +183,8 @@ func (o *options) check() (err error) {
 		return errors.New("nobody publishes or consumes: see --producers and --consumers")
 	case o.size < 0 || o.size > sizeMost:
 		return fmt.Errorf("--size %d: a body has 0 to %d bytes", o.size, sizeMost)
+	case o.sizeSpread < 0 || o.sizeSpread > sizeMost-o.size:
+		return fmt.Errorf("--size-spread %d: with this --size it is 0 to %d", o.sizeSpread, sizeMost-o.size)
 	case o.lasts < 0 || o.warmup < 0 || o.startDelay < 0:
 		return errors.New("--time, --warmup and --producer-random-start-delay: 0 seconds or more")
 	case o.interval <= 0:
@@ -203,7 +206,7 @@ func (o *options) check() (err error) {
 		return err
 	}
 	o.sizes, err = newCycle("--variable-size", o.variableSize)
-	if slices.ContainsFunc(o.sizes.steps, func(s step) bool { return s.value > sizeMost }) {
+	if slices.ContainsFunc(o.sizes.steps, func(s step) bool { return s.value+float64(o.sizeSpread) > sizeMost }) {
 		return fmt.Errorf("--variable-size: a body has 0 to %d bytes", sizeMost)
 	}
 	return err

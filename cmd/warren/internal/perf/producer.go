@@ -29,6 +29,7 @@ type producer struct {
 	methods [][]byte // a basic.publish for each queue that it publishes to
 	method  int      // which is next
 	size    int      // of the body that content is made for
+	body    []byte   // at least that many random bytes
 	content []byte   // its header and body frames
 	stamp   int      // offset of the timestamp in content
 
@@ -212,11 +213,8 @@ func (p *producer) reserve(ctx context.Context, due *time.Time, out *[]byte) boo
 
 // send adds message number n to the buffered output, and flushes that if it is large enough. A large body is written without copying.
 func (p *producer) send(out *[]byte, n uint64, due time.Time) error {
-	size := p.test.size
-	if p.sizes.steps != nil {
-		size = int(p.sizes.at(due.Sub(p.began), 0))
-	}
-	if size = max(size, sizeLeast); size != p.size {
+	size := p.sizeAt(due)
+	if size != p.size {
 		p.make(size)
 	}
 	if p.randomKey {
@@ -246,6 +244,18 @@ func (p *producer) send(out *[]byte, n uint64, due time.Time) error {
 	return p.flush(out)
 }
 
+// sizeAt returns the size of a body that is due at that time.
+func (p *producer) sizeAt(due time.Time) int {
+	size := p.test.size
+	if p.sizes.steps != nil {
+		size = int(p.sizes.at(due.Sub(p.began), 0))
+	}
+	if size = max(size, sizeLeast); p.sizeSpread > 0 {
+		size = min(size+rand.IntN(p.sizeSpread+1), sizeMost)
+	}
+	return size
+}
+
 func (p *producer) appendPublish(out []byte, key string) []byte {
 	return protocol.AppendMethodFrame(out, channel, &protocol.BasicPublish{Exchange: []byte(p.exchange), RoutingKey: []byte(key), Mandatory: p.mandatory()})
 }
@@ -253,8 +263,11 @@ func (p *producer) appendPublish(out []byte, key string) []byte {
 // make builds the header and body frames for messages of this size.
 func (p *producer) make(size int) {
 	p.size = size
-	p.stamp = len(protocol.AppendContentHeaderFrame(nil, channel, uint64(size), p.props)) + protocol.FrameOverhead - 1
-	p.content = protocol.AppendContent(p.content[:0], channel, p.props, random(size), p.max)
+	if len(p.body) < size {
+		p.body = random(size + p.sizeSpread)
+	}
+	p.stamp = len(protocol.AppendContentHeaderFrame(p.content[:0], channel, uint64(size), p.props)) + protocol.FrameOverhead - 1
+	p.content = protocol.AppendContent(p.content[:0], channel, p.props, p.body[:size], p.max)
 }
 
 // Bodies of variedLeast bytes and more are cut from noise, one after the other.
