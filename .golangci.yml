@@ -234,7 +234,8 @@ linters:
            allow: [github.com/warrenmq/warren/broker/queue/codec$]}
         broker-queue-runs:
           {list-mode: lax, files: ["**/broker/queue/runs/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/queue/codec$, github.com/warrenmq/warren/broker/queue/runs$, github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/ledger$, github.com/warrenmq/warren/broker/queue/codec$, github.com/warrenmq/warren/broker/queue/runs$,
+             github.com/warrenmq/warren/store/oplog$]}
         broker-queue:
           {list-mode: lax, files: ["**/broker/queue/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/ledger$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$,

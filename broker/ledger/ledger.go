@@ -12,6 +12,7 @@ package ledger
 import (
 	"fmt"
 	"math/bits"
+	"slices"
 	"sort"
 )
 
@@ -36,13 +37,35 @@ type Ledger[T any] struct {
 // Len is the count of open numbers.
 func (l *Ledger[T]) Len() int { return l.open }
 
+// Chunks is the count of chunks that have open numbers.
+func (l *Ledger[T]) Chunks() int { return len(l.chunks) - l.head - l.dead }
+
+// Mask returns the bits of the first n numbers of a chunk.
+func Mask(n int) uint64 { return 1<<n - 1 }
+
 // Push records that first..first+n-1 were handed out. n is at most Width, and numbers must increase from push to push.
 func (l *Ledger[T]) Push(first uint64, n int, item T) {
 	if n <= 0 || n > Width {
 		bug("a chunk holds 1 to 64 numbers, not %d", n)
 	}
-	l.chunks = append(l.chunks, Chunk[T]{First: first, Open: ^uint64(0) >> (Width - n), Item: item})
+	l.chunks = append(l.chunks, Chunk[T]{First: first, Open: Mask(n), Item: item})
 	l.open += n
+}
+
+// Extend is Push without a new chunk: it adds the numbers to the last one, if that has room and is still open, and its item also stands for
+// first, which is the given distance from Chunk.First. It reports whether it did.
+func (l *Ledger[T]) Extend(first uint64, n int, stands func(item *T, distance uint64) bool) bool {
+	if len(l.chunks) == 0 {
+		return false
+	}
+	c := &l.chunks[len(l.chunks)-1]
+	distance := first - c.First
+	if c.Open == 0 || distance+uint64(n) > Width || !stands(&c.Item, distance) {
+		return false
+	}
+	c.Open |= Mask(n) << distance
+	l.open += n
+	return true
 }
 
 // Restore appends a chunk that was obtained from Each.
@@ -112,13 +135,15 @@ func (l *Ledger[T]) Each(visit func(c *Chunk[T])) {
 	}
 }
 
-// From visits the chunks that have open numbers, starting with the one that may hold number, until visit returns false.
-func (l *Ledger[T]) From(number uint64, visit func(c *Chunk[T]) bool) {
+// From visits the chunks that have open numbers, starting with the one that may hold number, until visit returns false. It reports
+// whether it got to the end.
+func (l *Ledger[T]) From(number uint64, visit func(c *Chunk[T]) bool) bool {
 	for i := l.find(number); i < len(l.chunks); i++ {
 		if l.chunks[i].Open != 0 && !visit(&l.chunks[i]) {
-			return
+			return false
 		}
 	}
+	return true
 }
 
 // All reports whether holds is true of the items of all open numbers from..to.
@@ -129,6 +154,23 @@ func (l *Ledger[T]) All(from, to uint64, holds func(item *T) bool) bool {
 		}
 	}
 	return true
+}
+
+// Grow makes room for n more chunks.
+func (l *Ledger[T]) Grow(n int) { l.chunks = slices.Grow(l.chunks, n) }
+
+// Shrink gives memory back if little of it is used.
+func (l *Ledger[T]) Shrink() {
+	if l.Chunks() < cap(l.chunks)/8 {
+		l.compact()
+		l.chunks = slices.Clone(l.chunks)
+	}
+}
+
+// Reset empties the ledger and keeps its memory.
+func (l *Ledger[T]) Reset() {
+	clear(l.chunks)
+	*l = Ledger[T]{chunks: l.chunks[:0]}
 }
 
 // window returns the bits of a chunk starting at first that lie in from..to.

@@ -15,14 +15,22 @@ func TestAgainstASet(t *testing.T) {
 	for step := range 20000 {
 		if rng.IntN(2) == 0 {
 			n := 1 + rng.IntN(Width)
-			l.Push(next, n, next)
+			item := next
+			if !l.Extend(next, n, func(last *uint64, distance uint64) bool { item = *last; return item+distance == next && step%4 > 0 }) {
+				item = next
+				l.Push(next, n, item)
+			}
 			for i := range uint64(n) {
-				open[next+i] = next
+				open[next+i] = item
 			}
 			next += uint64(n) + uint64(rng.IntN(3))
 			continue
 		}
 		from := uint64(rng.Int64N(int64(next)))
+		if step%5 == 0 {
+			from = next - min(next, rng.Uint64N(Width))
+			l.Shrink()
+		}
 		to := from + uint64(rng.IntN(200))
 		count := l.Take(from, to, func(c *Chunk[uint64], taken uint64) {
 			for ; taken != 0; taken &= taken - 1 {

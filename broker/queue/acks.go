@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
@@ -28,8 +27,8 @@ func (s *Set) settled(q *queue, r runs.Run) {
 // release removes the deliveries from..to from the consumer's unacked messages and visits them.
 func (s *Set) release(c *consumer, from, to uint64, visit func(runs.Run)) int {
 	q := c.queue
-	return c.unacked.Take(from, to, func(chunk *ledger.Chunk[unackedRun], taken uint64) {
-		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
+	return c.unacked.Take(from, to, func(chunk *runs.Chunk[deliveryTime], taken uint64) {
+		chunk.Item.Select(taken, func(r runs.Run) {
 			q.unacked -= int64(r.Count)
 			q.held -= r.Bytes()
 			visit(r)

@@ -144,7 +144,7 @@ func (s *Set) handOver(q *queue, c *consumer, first uint64, r runs.Run) {
 	s.trackAckTimeout(q, c)
 	q.unacked += int64(r.Count)
 	q.held += r.Bytes()
-	c.hold(first, r, s.now)
+	c.unacked.Push(first, r, deliveryTime(s.now))
 }
 
 // handedOver is the counter for messages that go to c.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math/bits"
 
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
@@ -29,14 +28,16 @@ func (r Reason) String() string { return cmp.Or(reasonWords[r], "unknown") }
 
 var reasonWords = [256]string{Rejected: "rejected", ExpiredTTL: "expired", MaxLength: "maxlen", DeliveryLimit: "delivery_limit", Due: "due", Moved: "moved"}
 
-// outboxItem is a run of messages in a queue's outbox.
-type outboxItem struct {
-	runs.Run
+// departure is why messages are in a queue's outbox.
+type departure struct {
 	reason Reason
 	// flagged: the next delivery is marked redelivered, because one has already failed
 	flagged bool
 	move    *move // nil: they are dead letters
 }
+
+// Like implements runs.Note. Whether equal moves share their memory differs between members, so they are never alike.
+func (d departure) Like(other departure) bool { return d == other && d.move == nil }
 
 // deadLetter puts r into the outbox for the dead-letter exchange, or drops it if there is none. r must already be removed from the queue's counts.
 func (s *Set) deadLetter(q *queue, r runs.Run, reason Reason) {
@@ -53,23 +54,19 @@ func (s *Set) deadLetter(q *queue, r runs.Run, reason Reason) {
 		return
 	}
 	q.stats.DeadLettered += uint64(r.Count)
-	s.addToOutbox(q, outboxItem{Run: r, reason: reason, flagged: r.Deliveries > 0})
+	s.addToOutbox(q, r, departure{reason: reason, flagged: r.Deliveries > 0})
 }
 
 // addToOutbox appends messages to the outbox and notifies the leader.
-func (s *Set) addToOutbox(q *queue, d outboxItem) {
-	r := d.Run
+func (s *Set) addToOutbox(q *queue, r runs.Run, d departure) {
 	q.ownExtras()
 	if q.told != s.index { // once per entry
 		q.told = s.index
 		s.emit(Effect{Kind: DeadLetters, Queue: q.id})
 	}
 	q.outboxBytes += r.Bytes()
-	for r.Count > 0 {
-		d.Run = r.Take(min(r.Count, ledger.Width))
-		q.outbox.Push(q.outboxNext, int(d.Count), d)
-		q.outboxNext += uint64(d.Count)
-	}
+	q.outbox.Push(q.outboxNext, r, d)
+	q.outboxNext += uint64(r.Count)
 }
 
 // keepExchange keeps the previous dead-letter exchange for letters that are still in the outbox when the queue's exchange is unset. If the
@@ -120,12 +117,12 @@ func (s *Set) afterOutbox(q *queue) {
 // dropOutbox releases the letters from..to of the outbox and returns how many of them were dead letters.
 func (s *Set) dropOutbox(q *queue, from, to uint64) (letters uint32) {
 	q.ownExtras()
-	q.outbox.Take(from, to, func(chunk *ledger.Chunk[outboxItem], taken uint64) {
-		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
+	q.outbox.Take(from, to, func(chunk *runs.Chunk[departure], taken uint64) {
+		chunk.Item.Select(taken, func(r runs.Run) {
 			q.outboxBytes -= r.Bytes()
 			s.releaseBytes(&r)
 		})
-		if chunk.Item.move == nil {
+		if chunk.Item.Note.move == nil {
 			letters += uint32(bits.OnesCount64(taken))
 		}
 		s.leaveOutbox(q.id, chunk, taken, true)
@@ -136,11 +133,16 @@ func (s *Set) dropOutbox(q *queue, from, to uint64) (letters uint32) {
 // dropLetters releases all dead letters of a queue and returns their count. Messages that a job is moving are kept.
 func (s *Set) dropLetters(q *queue) (count int64) {
 	var died []span
-	q.outbox.Each(func(c *ledger.Chunk[outboxItem]) {
-		if c.Item.move == nil {
-			died = append(died, span{c.First, c.First + uint64(bits.Len64(c.Open)) - 1})
+	joins := false
+	q.outbox.Each(func(c *runs.Chunk[departure]) {
+		if c.Item.Note.move == nil {
+			if !joins {
+				died = append(died, span{first: c.First})
+			}
+			died[len(died)-1].last = c.First + uint64(bits.Len64(c.Open)) - 1
 			count += int64(bits.OnesCount64(c.Open))
 		}
+		joins = c.Item.Note.move == nil
 	})
 	for _, some := range died {
 		s.dropOutbox(q, some.first, some.last)
@@ -169,11 +171,11 @@ func (s *Set) Outbox(id ID, from uint64, visit func(DeadLetter) bool) {
 		return
 	}
 	stop := false
-	q.outbox.From(from, func(c *ledger.Chunk[outboxItem]) bool {
-		openRuns(c.Item.Run, c.Open, func(r runs.Run) {
+	q.outbox.From(from, func(c *runs.Chunk[departure]) bool {
+		c.Item.Select(c.Open, func(r runs.Run) {
 			number := c.First + uint64((r.Offset-c.Item.Offset)/r.Stride)
 			if number < from {
-				skip := min(uint32(from-number), r.Count)
+				skip := uint32(min(from-number, uint64(r.Count)))
 				r.Take(skip)
 				number += uint64(skip)
 			}
@@ -182,10 +184,10 @@ func (s *Set) Outbox(id ID, from uint64, visit func(DeadLetter) bool) {
 			}
 			d := DeadLetter{
 				Number: number, Count: r.Count, Index: r.Index, Offset: r.Offset, Stride: r.Stride,
-				Reason: c.Item.reason, Flagged: c.Item.flagged, Deliveries: r.Deliveries, Acquired: r.Acquired,
+				Reason: c.Item.Note.reason, Flagged: c.Item.Note.flagged, Deliveries: r.Deliveries, Acquired: r.Acquired,
 			}
-			if c.Item.move != nil {
-				d.To = &c.Item.move.Target
+			if c.Item.Note.move != nil {
+				d.To = &c.Item.Note.move.Target
 			}
 			stop = !visit(d)
 		})

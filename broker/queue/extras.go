@@ -3,7 +3,6 @@ package queue
 import (
 	"reflect"
 
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
@@ -15,7 +14,7 @@ type extras struct {
 	keyring     keyring    // for deduplication
 	producers   producers
 	letters     letters // received from other queues' outboxes
-	outbox      ledger.Ledger[outboxItem]
+	outbox      runs.Ledger[departure]
 	outboxBytes int64
 	told        uint64  // entry of the last DeadLetters effect
 	former      *Config // nil: letters in the outbox are routed by config; see keepExchange

@@ -66,7 +66,7 @@ func TestQueuesKeepNoMemoryOfTheirBacklog(t *testing.T) {
 	pages := reflect.ValueOf(&q.returned).Elem().FieldByName("pages")
 	kept := pages.Cap()
 	for i := range pages.Len() {
-		kept += pages.Index(i).Cap()
+		kept += pages.Index(i).Elem().FieldByName("runs").Cap()
 	}
 	for _, l := range q.lanes.List {
 		if l != nil {

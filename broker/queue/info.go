@@ -3,7 +3,6 @@ package queue
 import (
 	"slices"
 
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
@@ -150,12 +149,12 @@ func (s *Set) Messages(id ID, visit func(at oplog.Span, delivered bool)) {
 		}
 	}
 	rejected := map[runs.Place]bool{}
-	q.outbox.Each(func(c *ledger.Chunk[outboxItem]) {
-		openRuns(c.Item.Run, c.Open, func(r runs.Run) { rejected[r.Place()] = c.Item.move == nil && c.Item.reason == Rejected })
+	q.outbox.Each(func(c *runs.Chunk[departure]) {
+		c.Item.Select(c.Open, func(r runs.Run) { rejected[r.Place()] = c.Item.Note.move == nil && c.Item.Note.reason == Rejected })
 	})
 	q.within(0, Everything, false, func(r *runs.Run) { each(r, r.Flags&runs.Redelivered != 0 || rejected[r.Place()]) })
 	if q.config.Type != Stream {
-		q.eachUnacked(func(r *runs.Run) { each(r, true) })
+		q.unackedWithin(0, Everything, func(r *runs.Run) { each(r, true) })
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
@@ -191,15 +190,15 @@ func (s *Set) send(q *queue, j *Job, r runs.Run, to *move) {
 		return
 	}
 	j.Moving += int64(r.Count)
-	s.addToOutbox(q, outboxItem{Run: r, reason: Moved, move: to})
+	s.addToOutbox(q, r, departure{reason: Moved, move: to})
 }
 
 // leaveOutbox updates a job's counts when its messages leave the outbox, because they have arrived or were taken back.
-func (s *Set) leaveOutbox(id ID, c *ledger.Chunk[outboxItem], taken uint64, arrived bool) {
-	if c.Item.move == nil {
+func (s *Set) leaveOutbox(id ID, c *runs.Chunk[departure], taken uint64, arrived bool) {
+	if c.Item.Note.move == nil {
 		return
 	}
-	j, n := s.job(id, c.Item.move.job), int64(bits.OnesCount64(taken))
+	j, n := s.job(id, c.Item.Note.move.job), int64(bits.OnesCount64(taken))
 	if j == nil {
 		return
 	}
@@ -227,10 +226,10 @@ func (c *TakeBack) apply(s *Set) {
 		return
 	}
 	q.ownExtras()
-	q.outbox.Take(c.From, c.To, func(chunk *ledger.Chunk[outboxItem], taken uint64) {
-		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
+	q.outbox.Take(c.From, c.To, func(chunk *runs.Chunk[departure], taken uint64) {
+		chunk.Item.Select(taken, func(r runs.Run) {
 			q.outboxBytes -= r.Bytes()
-			if q.deleted || chunk.Item.move == nil {
+			if q.deleted || chunk.Item.Note.move == nil {
 				s.releaseBytes(&r)
 				return
 			}

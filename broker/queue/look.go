@@ -3,7 +3,6 @@ package queue
 import (
 	"slices"
 
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
@@ -107,10 +106,10 @@ func stretchOf(r *runs.Run) Stretch {
 
 // look adds the consumer's unacked messages.
 func (c *consumer) look(l *stretchCollector) {
-	c.unacked.Each(func(h *ledger.Chunk[unackedRun]) {
-		openRuns(h.Item.Run, h.Open, func(r runs.Run) {
+	c.unacked.Each(func(h *runs.Chunk[deliveryTime]) {
+		h.Item.Select(h.Open, func(r runs.Run) {
 			held := stretchOf(&r)
-			held.State, held.Holder, held.Channel, held.Tag, held.Since = StateUnacked, *c.key(), c.channel, c.tag, h.Item.since
+			held.State, held.Holder, held.Channel, held.Tag, held.Since = StateUnacked, *c.key(), c.channel, c.tag, int64(h.Item.Note)
 			l.add(held)
 		})
 	})

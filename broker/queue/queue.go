@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
@@ -180,32 +179,22 @@ func (q *queue) takeAll(visit func(*runs.Run)) {
 // within visits the queue's runs in the entries from <= index < to: ready, delayed, in the outbox and, if unacked is set, unacked. The
 // unacked messages of a stream's readers are also in the stream itself, until retention drops them.
 func (q *queue) within(from, to uint64, unacked bool, visit func(*runs.Run)) {
-	some := func(r *runs.Run) {
-		if r.Index >= from && r.Index < to {
-			visit(r)
-		}
-	}
 	q.stream.Within(from, to, visit)
 	q.lanes.Within(from, to, visit)
-	q.returned.Each(some)
+	q.returned.Within(from, to, visit)
 	q.waiting.Within(from, to, visit)
-	q.eachDead(some)
+	q.outbox.Within(from, to, visit)
 	if unacked {
-		q.eachUnacked(some)
+		q.unackedWithin(from, to, visit)
 	}
 }
 
-// eachUnacked visits the runs that consumers hold, also those that are detached.
-func (q *queue) eachUnacked(visit func(*runs.Run)) {
+// unackedWithin is within for the runs that consumers hold, also those that are detached.
+func (q *queue) unackedWithin(from, to uint64, visit func(*runs.Run)) {
 	for _, c := range q.consumers {
-		c.eachUnacked(visit)
+		c.unacked.Within(from, to, visit)
 	}
 	for _, c := range q.detached {
-		c.eachUnacked(visit)
+		c.unacked.Within(from, to, visit)
 	}
-}
-
-// eachDead visits the dead letters.
-func (q *queue) eachDead(visit func(*runs.Run)) {
-	q.outbox.Each(func(c *ledger.Chunk[outboxItem]) { openRuns(c.Item.Run, c.Open, func(r runs.Run) { visit(&r) }) })
 }

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
@@ -37,9 +36,9 @@ func (s *Set) begin(d *Declare, before *queue) {
 		q.ownExtras()
 		q.outbox, q.outboxBytes, q.told = before.outbox, before.outboxBytes, before.told
 		q.outboxNext = max(q.outboxNext, before.outboxNext)
-		q.outbox.Each(func(c *ledger.Chunk[outboxItem]) {
-			if m := c.Item.move; m != nil {
-				c.Item.move = &move{formerJob, m.Target}
+		q.outbox.Change(func(c *runs.Chunk[departure]) {
+			if m := c.Item.Note.move; m != nil {
+				c.Item.Note.move = &move{formerJob, m.Target}
 			}
 		})
 		config := before.lettersConfig()

@@ -3,7 +3,6 @@ package queue
 import (
 	"math/bits"
 
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
@@ -56,7 +55,7 @@ func (c *consumer) resume(next uint64, out []Effect) []Effect {
 		out[at].Number = c.next
 	}
 	bytes := max(c.window, 0)
-	c.unacked.Each(func(chunk *ledger.Chunk[unackedRun]) {
+	c.unacked.Each(func(chunk *runs.Chunk[deliveryTime]) {
 		for open := chunk.Open; open != 0; {
 			from := bits.TrailingZeros64(open)
 			count := bits.TrailingZeros64(^(open >> from))

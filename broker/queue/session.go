@@ -1,11 +1,6 @@
 package queue
 
-import (
-	"math/bits"
-
-	"github.com/warrenmq/warren/broker/ledger"
-	"github.com/warrenmq/warren/broker/queue/runs"
-)
+import "github.com/warrenmq/warren/broker/queue/runs"
 
 // session is what a group knows of an AMQP connection. owner: Set
 type session struct {
@@ -32,7 +27,7 @@ type consumer struct {
 	window    int64 // bytes that may still be sent to the session
 	timeout   int64 // ack timeout in milliseconds; 0: the queue's
 	next      uint64
-	unacked   ledger.Ledger[unackedRun]
+	unacked   runs.Ledger[deliveryTime]
 	reach     runs.Place // the latest place delivered to it
 
 	cursor     uint64   // of a stream's reader: offset of the next message
@@ -48,11 +43,11 @@ type consumer struct {
 	gone      bool // detached; kept while it has unacked messages
 }
 
-// unackedRun is a run of a consumer's unacked messages.
-type unackedRun struct {
-	runs.Run
-	since int64 // when it was delivered
-}
+// deliveryTime is when unacked messages were delivered.
+type deliveryTime int64
+
+// Like implements runs.Note.
+func (t deliveryTime) Like(other deliveryTime) bool { return t == other }
 
 // DeliveryOverhead is what a delivery counts for in a window in addition to its record: its frames.
 const DeliveryOverhead = 64
@@ -79,38 +74,6 @@ func (c *consumer) open() bool {
 		return false
 	}
 	return !c.manual() || c.prefetch == 0 || c.unacked.Len() < int(c.prefetch)
-}
-
-// hold adds r to the consumer's unacked messages, numbered from first.
-func (c *consumer) hold(first uint64, r runs.Run, now int64) {
-	for r.Count > 0 {
-		part := r.Take(min(r.Count, ledger.Width))
-		n := uint64(part.Count)
-		c.unacked.Push(first, int(n), unackedRun{Run: part, since: now})
-		first += n
-	}
-}
-
-// eachUnacked visits the consumer's unacked messages.
-func (c *consumer) eachUnacked(visit func(*runs.Run)) {
-	c.unacked.Each(func(h *ledger.Chunk[unackedRun]) { openRuns(h.Item.Run, h.Open, func(r runs.Run) { visit(&r) }) })
-}
-
-// openRuns visits the messages of r whose bits are set in open, as few runs as possible. They are values so that settling
-// does not allocate.
-func openRuns(r runs.Run, open uint64, visit func(runs.Run)) {
-	for skip := uint32(0); open != 0; {
-		zeros := uint32(bits.TrailingZeros64(open))
-		open >>= zeros
-		skip += zeros
-		n := uint32(bits.TrailingZeros64(^open))
-		visit(r.Part(skip, n))
-		if n == 64 {
-			return
-		}
-		open >>= n
-		skip += n
-	}
 }
 
 // consumer returns a consumer or holder of the current session, nil if it has none with that number.

@@ -26,34 +26,31 @@ const checksumSize = 4
 
 var checksums = crc32.MakeTable(crc32.Castagnoli)
 
-// snapshotChunk is how many bytes are buffered before they are written.
-const snapshotChunk = 256 << 10
-
-// queueRoom is the first size of that buffer for each queue. Small sets are written many times a second.
+// queueRoom is the first size of the buffer for each queue. Small sets are written many times a second.
 const queueRoom = 1 << 10
 
 // Snapshot writes the whole state. Two sets that applied the same entries write the same bytes.
-func (s *Set) Snapshot(to io.Writer) error {
+func (s *Set) Snapshot(to io.Writer) (err error) {
 	sum := crc32.New(checksums)
 	summed := io.MultiWriter(sum, to)
-	room := min(1+len(s.queues), snapshotChunk/queueRoom) * queueRoom
+	room := min(1+len(s.queues), codec.SpillBytes/queueRoom) * queueRoom
 	w := codec.Writer(s.appendVersion(make([]byte, 0, room+room/4)))
+	w.Spill = func(data []byte) {
+		if err == nil {
+			_, err = summed.Write(data)
+		}
+	}
 	s.codeShared(w, true)
 	codec.Count(w, len(s.queues))
 	for _, id := range s.ids() {
 		s.codeQueue(w, s.queues[id])
-		if len(w.Data) >= snapshotChunk {
-			if _, err := summed.Write(w.Data); err != nil {
-				return err
-			}
-			w.Data = w.Data[:0]
-		}
+		w.Put(nil) // spills
 	}
 	s.codeLast(w)
-	if _, err := summed.Write(w.Data); err != nil {
+	if w.Spill(w.Data); err != nil {
 		return err
 	}
-	_, err := to.Write(le.AppendUint32(nil, sum.Sum32()))
+	_, err = to.Write(le.AppendUint32(nil, sum.Sum32()))
 	return err
 }
 
@@ -110,10 +107,10 @@ func (s *Set) adopt(q *queue) {
 		q.ready += q.lanes.List[p].Count
 		q.bytes += q.lanes.List[p].Bytes
 	}
-	q.eachDead(func(one *runs.Run) { q.outboxBytes += one.Bytes() })
+	q.outbox.Runs(func(one *runs.Run) { q.outboxBytes += one.Bytes() })
 	for _, c := range slices.Concat(q.consumers, q.detached) {
 		c.queue, c.session.consumers[c.id] = q, c
-		c.eachUnacked(func(one *runs.Run) {
+		c.unacked.Runs(func(one *runs.Run) {
 			q.unacked += int64(one.Count)
 			q.held += one.Bytes()
 		})

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/codec"
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
@@ -174,7 +173,7 @@ func (s *Set) codeQueue(w *codec.Codec, q *queue) {
 	q.stats.code(w)
 	q.lanes.Code(w)
 	q.returned.Code(w)
-	codeLedger(w, &q.outbox, func(d *outboxItem) { d.code(w, s.format) })
+	s.codeOutbox(w, q)
 	q.stream.Code(w)
 	codec.Bool(w, &q.scanning)
 	q.waiting.Code(w)
@@ -197,31 +196,26 @@ func (st *Stats) code(w *codec.Codec) {
 	codec.Int64(w, &st.Acked, &st.Dropped, &st.Expired, &st.DeadLettered)
 }
 
-func codeLedger[T any](w *codec.Codec, l *ledger.Ledger[T], item func(*T)) {
-	chunk := func(c *ledger.Chunk[T]) {
-		codec.Int64(w, &c.First, &c.Open)
-		item(&c.Item)
-	}
-	n := 0
-	l.Each(func(*ledger.Chunk[T]) { n++ })
-	if n = codec.Count(w, n); !w.Reading {
-		l.Each(chunk)
-		return
-	}
-	for ; n > 0 && !w.Bad; n-- {
-		var c ledger.Chunk[T]
-		chunk(&c)
-		l.Restore(c)
-	}
+func (s *Set) codeOutbox(w *codec.Codec, q *queue) {
+	q.outbox.Code(w, s.format >= format.V3, func(d *runs.Noted[departure]) {
+		d.Note.codeReason(w)
+		if d.Code(w); s.format >= format.V3 {
+			d.Note.codeMove(w)
+		}
+	}, (*departure).code)
 }
 
-func (d *outboxItem) code(w *codec.Codec, at format.Version) {
+func (d *departure) code(w *codec.Codec) {
+	d.codeReason(w)
+	d.codeMove(w)
+}
+
+func (d *departure) codeReason(w *codec.Codec) {
 	codec.Int8(w, &d.reason)
 	codec.Bool(w, &d.flagged)
-	d.Run.Code(w)
-	if at < format.V3 {
-		return
-	}
+}
+
+func (d *departure) codeMove(w *codec.Codec) {
 	var m move // job 0: they are dead letters
 	if d.move != nil {
 		m = *d.move
@@ -281,10 +275,10 @@ func (s *Set) codeConsumer(w *codec.Codec, c *consumer) {
 	codec.Bool(w, &c.exclusive, &c.getter, &c.gone, &c.unfiltered)
 	codec.Int64(w, &c.cursor)
 	codec.List(w, &c.filters, func(hash *uint32) { codec.Int32(w, hash) })
-	codeLedger(w, &c.unacked, func(h *unackedRun) {
-		codec.Int64(w, &h.since)
-		h.Run.Code(w)
-	})
+	c.unacked.Code(w, s.format >= format.V3, func(h *runs.Noted[deliveryTime]) {
+		codec.Int64(w, &h.Note)
+		h.Code(w)
+	}, func(t *deliveryTime, w *codec.Codec) { codec.Int64(w, t) })
 	if s.format >= format.V3 {
 		c.reach.Code(w)
 	}

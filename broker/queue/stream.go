@@ -102,7 +102,7 @@ func (s *Set) deliverFromStream(q *queue, c *consumer, r runs.Run) {
 	}
 	for r.Count > 0 {
 		part := r.Take(min(r.Count, ledger.Width))
-		c.hold(first, part, s.now)
+		c.unacked.Push(first, part, deliveryTime(s.now))
 		first += uint64(part.Count)
 		if r.Due > 0 {
 			r.Due += int64(part.Count)
@@ -131,13 +131,13 @@ func (s *Set) keepHeld(q *queue) {
 	}
 	for _, c := range slices.Concat(q.consumers, q.detached) {
 		gone := uint64(0) // delivery number of the last dropped message
-		c.unacked.Each(func(h *ledger.Chunk[unackedRun]) {
+		c.unacked.Change(func(h *runs.Chunk[deliveryTime]) {
 			if h.Item.Before(&oldest) {
 				gone = h.First + uint64(bits.Len64(h.Open)) - 1
 				return
 			}
 			h.Item.Due = int64(q.stream.OffsetOf(&h.Item.Run)) + 1
-			openRuns(h.Item.Run, h.Open, func(r runs.Run) { s.retainBytes(&r) })
+			h.Item.Select(h.Open, func(r runs.Run) { s.retainBytes(&r) })
 		})
 		s.release(c, 0, gone, func(runs.Run) {})
 		s.forget(c)

@@ -74,5 +74,5 @@ func (c *consumer) oldest() (since int64, holds bool) {
 	if !ok {
 		return 0, false
 	}
-	return chunk.Item.since, true
+	return int64(chunk.Item.Note), true
 }

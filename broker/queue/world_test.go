@@ -183,9 +183,9 @@ func (q *queue) consistent(s *Set) error {
 	q.returned.Each(sum(&ready, &size))
 	for _, c := range slices.Concat(q.consumers, q.detached) {
 		unacked += int64(c.unacked.Len())
-		c.eachUnacked(func(r *runs.Run) { held += r.Bytes() })
+		c.unacked.Runs(func(r *runs.Run) { held += r.Bytes() })
 	}
-	q.eachDead(func(r *runs.Run) { outbox += r.Bytes() })
+	q.outbox.Runs(func(r *runs.Run) { outbox += r.Bytes() })
 	if ready != q.ready || size != q.bytes || unacked != q.unacked || held != q.held || outbox != q.outboxBytes {
 		return fmt.Errorf("has %d ready (%d bytes), %d unacked (%d bytes), %d dead bytes; says %d (%d), %d (%d), %d",
 			ready, size, unacked, held, outbox, q.ready, q.bytes, q.unacked, q.held, q.outboxBytes)

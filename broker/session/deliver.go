@@ -288,6 +288,9 @@ func (w *writer) recordDelivery(c *consumer, e *group.Event) {
 		return
 	}
 	o.sent += c.share(int(e.Count))
+	if o.unacked.Extend(first, int(e.Count), func(d *delivered, distance uint64) bool { return d.consumer == c && d.number+distance == e.Number }) {
+		return
+	}
 	for done := uint64(0); done < uint64(e.Count); done += ledger.Width {
 		n := min(uint64(e.Count)-done, ledger.Width)
 		o.unacked.Push(first+done, int(n), delivered{consumer: c, number: e.Number + done})

@@ -17,7 +17,13 @@ type Codec struct {
 	Data    []byte // what was written, or is still to be read
 	Reading bool
 	Bad     bool // set permanently once input was truncated or invalid; the decoded values are then unusable
+
+	// Spill, if set, is lent Data whenever Put or Bytes find it at SpillBytes or more. Data then begins anew.
+	Spill func([]byte)
 }
+
+// SpillBytes is how many bytes a writer with Codec.Spill buffers.
+const SpillBytes = 256 << 10
 
 // Writer appends to dst.
 func Writer(dst []byte) *Codec { return &Codec{Data: dst} }
@@ -37,6 +43,14 @@ func (c *Codec) Take(n int) []byte {
 	b := c.Data[:n:n]
 	c.Data = c.Data[n:]
 	return b
+}
+
+// Put writes bytes without a length.
+func (c *Codec) Put(data []byte) {
+	if c.Data = append(c.Data, data...); c.Spill != nil && len(c.Data) >= SpillBytes {
+		c.Spill(c.Data)
+		c.Data = c.Data[:0]
+	}
 }
 
 // Int8 codes an integer in one byte.
@@ -117,7 +131,7 @@ func Bytes(c *Codec, v *[]byte) {
 	if n := Count(c, len(*v)); c.Reading {
 		*v = append([]byte(nil), c.Take(n)...)
 	} else {
-		c.Data = append(c.Data, *v...)
+		c.Put(*v)
 	}
 }
 

@@ -52,14 +52,21 @@ func (l *Lane) extract(parts []Part, take func(Run, uint32)) {
 
 // Extract removes the messages of parts from the returned messages.
 func (t *Returns) Extract(parts []Part, take func(Run, uint32)) {
-	for p, page := range t.pages {
-		t.pages[p] = without(page, parts, func(r Run, to uint32) {
+	for _, page := range t.pages {
+		packed := page.packed.runs > 0
+		if packed && !page.packed.touches(parts[0].Index, parts[len(parts)-1].Index+1) {
+			continue
+		}
+		page.runs = without(page.unpacked(), parts, func(r Run, to uint32) {
 			t.Count -= int64(r.Count)
 			t.Bytes -= r.Bytes()
 			take(r, to)
 		})
+		if packed && len(page.runs) > 0 {
+			page.pack()
+		}
 	}
-	t.pages = slices.Clone(slices.DeleteFunc(t.pages, func(page []Run) bool { return len(page) == 0 }))
+	t.pages = slices.Clone(slices.DeleteFunc(t.pages, func(page *returnsPage) bool { return len(page.runs) == 0 }))
 }
 
 // Insert inserts r into the lane in log order.

@@ -24,35 +24,59 @@ const packScratch = 4096
 
 // pack encodes runs.
 func pack(runs []Run) block {
-	b := block{runs: len(runs), first: runs[0].Index, last: runs[0].Index}
 	var scratch [packScratch]byte
+	var p packer
 	dst := scratch[:0]
-	var prev Run
-	for i := 0; i < len(runs); {
-		if n := same(prev, runs[i:]); i > 0 && n > 1 {
-			dst = binary.AppendUvarint(append(dst, packSame), uint64(n))
-			prev = runs[i+n-1]
-			i += n
-		} else {
-			dst = packOne(dst, &prev, &runs[i])
-			prev = runs[i]
-			i++
-		}
-		b.first, b.last = min(b.first, prev.Index), max(b.last, prev.Index)
+	for i := range runs {
+		dst = p.add(dst, &runs[i])
 	}
-	b.data = append(make([]byte, 0, len(dst)), dst...)
-	return b
+	return p.finish(dst)
 }
 
-// same counts the runs that differ from the one before only in an index that rises by one.
-func same(prev Run, runs []Run) int {
-	for n := range runs {
-		prev.Index++
-		if runs[n] != prev {
-			return n
-		}
+// packer encodes a block run by run. The zero value begins one.
+type packer struct {
+	block     // without its data, which the caller holds
+	prev  Run // the last that was added
+	same  int // runs at the end that differ from the one before only in an index that rises by one; not encoded yet
+}
+
+// add appends a run to the data of the block.
+func (p *packer) add(dst []byte, r *Run) []byte {
+	if p.runs++; p.runs == 1 {
+		p.first = r.Index
 	}
-	return len(runs)
+	p.first, p.last = min(p.first, r.Index), max(p.last, r.Index)
+	if p.runs > 1 && r.Index == p.prev.Index+1 && r.Offset == p.prev.Offset && r.Count == p.prev.Count && r.alike(&p.prev) {
+		p.same++
+	} else {
+		dst = packOne(p.flush(dst), &p.prev, r)
+	}
+	p.prev = *r
+	return dst
+}
+
+// flush appends what add has held back.
+func (p *packer) flush(dst []byte) []byte {
+	switch p.same {
+	case 0:
+	case 1:
+		before := p.prev
+		before.Index--
+		dst = packOne(dst, &before, &p.prev)
+	default:
+		dst = binary.AppendUvarint(append(dst, packSame), uint64(p.same))
+	}
+	p.same = 0
+	return dst
+}
+
+// finish returns the block, with a copy of its data, and begins the next.
+func (p *packer) finish(dst []byte) block {
+	b := p.block
+	dst = p.flush(dst)
+	b.data = append(make([]byte, 0, len(dst)), dst...)
+	*p = packer{}
+	return b
 }
 
 func packOne(dst []byte, prev, r *Run) []byte {
@@ -112,9 +136,12 @@ func unpack(b block, dst []Run) []Run {
 	return dst
 }
 
+// touches reports whether the block may have runs in the entries from <= index < to.
+func (b *block) touches(from, to uint64) bool { return b.first < to && b.last >= from }
+
 // within visits the runs in the entries from <= index < to.
 func (b *block) within(from, to uint64, visit func(*Run)) {
-	if b.first >= to || b.last < from {
+	if !b.touches(from, to) {
 		return
 	}
 	u := unpacker{data: b.data}

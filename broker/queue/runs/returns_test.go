@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/queue/codec"
 )
 
 // placed puts messages into the order in which a classic queue delivers them.
@@ -78,7 +80,7 @@ func TestRunsJoinAcrossPages(t *testing.T) {
 			put = r.Insert
 		}
 		for _, p := range pieces {
-			if put(p); slices.ContainsFunc(r.pages, func(page []Run) bool { return len(page) > pageRuns }) {
+			if put(p); slices.ContainsFunc(r.pages, func(page *returnsPage) bool { return len(page.runs) > pageRuns }) {
 				t.Fatalf("seed %d: a page grows, and each requeue takes longer", seed)
 			}
 		}
@@ -103,7 +105,7 @@ func TestReturnsThatNeverRunEmptyDoNotGrow(t *testing.T) {
 				}
 			}
 		}
-		if room := cap(r.pages[0]); room > 200 || len(r.pages) > 1 {
+		if room := cap(r.pages[0].runs); room > 200 || len(r.pages) > 1 {
 			t.Errorf("%s: 10 messages take room for %d", name, room)
 		}
 	}
@@ -177,5 +179,35 @@ func BenchmarkRequeueOfTwoConsumers(b *testing.B) {
 			}
 			b.ReportMetric(float64(b.Elapsed())/float64(uint64(b.N)*n), "ns/message")
 		})
+	}
+}
+
+// TestLongReturnsAgainstAList: packed pages take insertions, give messages to jobs, and are written as one block.
+func TestLongReturnsAgainstAList(t *testing.T) {
+	for seed := range uint64(3) {
+		g := newRandomRuns(seed, []int{0, 2, 5}[seed])
+		var list []Run
+		for range 4 * looseRuns {
+			list = append(list, singles([]Run{g.next()})...)
+		}
+		gone := list[len(list)/2]
+		var r, read Returns
+		for _, i := range g.rng.Perm(len(list)) {
+			r.Insert(list[i])
+		}
+		all, got, want := collect(r.Each), codec.Writer(nil), codec.Writer(nil)
+		r.Code(got)
+		if codeRuns(want, &all, 0); !slices.Equal(got.Data, want.Data) {
+			t.Fatalf("seed %d: the snapshot is not one block of all runs", seed)
+		}
+		read.Code(codec.Reader(got.Data))
+		if !slices.ContainsFunc(read.pages, func(p *returnsPage) bool { return p.packed.touches(gone.Index, gone.Index+1) }) {
+			t.Fatalf("seed %d: the middle is not packed", seed)
+		}
+		read.Extract([]Part{{Place: gone.Place(), Stride: gone.Stride, Count: 1}}, func(Run, uint32) {})
+		slices.SortFunc(list, placed)
+		for list = slices.DeleteFunc(list, func(r Run) bool { return r == gone }); len(list) > 0; {
+			list = takeSome(t, g.rng, &read, list)
+		}
 	}
 }

@@ -3,11 +3,15 @@
 //
 //  1. The machine makes a Run of messages that were published together, and pushes it into Lanes or a Stream.
 //  2. Runs beyond the front are packed into blocks, at a few bytes per run.
-//  3. Lanes.Take removes messages from the front. Requeued messages wait in Returns, delayed ones in a Wheel.
+//  3. Lanes.Take removes messages from the front. Unacked and dead ones wait in a Ledger, requeued ones in Returns, delayed ones in a Wheel.
 //  4. Code writes each of these to a snapshot, and reads it back.
 package runs
 
-import "github.com/warrenmq/warren/store/oplog"
+import (
+	"math/bits"
+
+	"github.com/warrenmq/warren/store/oplog"
+)
 
 // Run is messages that are adjacent in one entry and alike in every attribute that the machine uses.
 type Run struct {
@@ -69,6 +73,18 @@ func (r *Run) Part(skip, n uint32) Run {
 	p.Offset += skip * r.Stride
 	p.Count = n
 	return p
+}
+
+// Select visits the messages of r whose bits are set in mask, as few runs as possible. They are values so that settling does not allocate.
+func (r *Run) Select(mask uint64, visit func(Run)) {
+	for skip := uint32(0); mask != 0; {
+		zeros := uint32(bits.TrailingZeros64(mask))
+		mask >>= zeros
+		n := uint32(bits.TrailingZeros64(^mask))
+		visit(r.Part(skip+zeros, n))
+		mask >>= n
+		skip += zeros + n
+	}
 }
 
 // Bytes is what the messages of r count for in limits.

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/warrenmq/warren/broker/queue/codec"
 )
@@ -17,7 +18,9 @@ func (p *Place) Code(w *codec.Codec) {
 // Code writes or reads a run, as a block of one.
 func (r *Run) Code(w *codec.Codec) {
 	if !w.Reading {
-		codeRuns(w, &[]Run{*r}, 0)
+		var scratch [64]byte
+		b := block{data: packOne(scratch[:0], &Run{}, r), runs: 1, first: r.Index, last: r.Index}
+		b.code(w)
 		return
 	}
 	var list []Run
@@ -39,10 +42,17 @@ func codeRuns(w *codec.Codec, list *[]Run, consumed int) {
 }
 
 func (b *block) code(w *codec.Codec) {
-	if codec.Int32(w, &b.runs); b.runs > 0 {
-		codec.Int64(w, &b.first, &b.last)
+	if b.codeHead(w) {
 		codec.Bytes(w, &b.data)
 	}
+}
+
+// codeHead reports whether the block's data follow.
+func (b *block) codeHead(w *codec.Codec) bool {
+	if codec.Int32(w, &b.runs); b.runs > 0 {
+		codec.Int64(w, &b.first, &b.last)
+	}
+	return b.runs > 0
 }
 
 // Code writes the lanes, or reads them into new ones with as many priorities.
@@ -66,16 +76,88 @@ func (l *Lane) code(w *codec.Codec) {
 	}
 }
 
-// Code writes the returned messages, or reads them into the zero value.
+// Code writes the returned messages as one block, or reads them into the zero value.
 func (t *Returns) Code(w *codec.Codec) {
-	var all []Run
-	t.Each(func(r *Run) { all = append(all, *r) })
-	if codeRuns(w, &all, 0); !w.Reading {
+	if w.Reading {
+		var b block
+		if b.codeHead(w) {
+			b.data = w.Take(codec.Count(w, 0))
+		}
+		if !w.Bad {
+			b.within(0, math.MaxUint64, func(r *Run) { t.putLast(*r) })
+		}
 		return
 	}
-	for i := range all {
-		t.putLast(all[i])
+	size := 0 // the block may be too large to keep, so it is encoded twice
+	if b := t.encode(func(data []byte) { size += len(data) }); b.codeHead(w) {
+		codec.Count(w, size)
+		t.encode(w.Put)
 	}
+}
+
+// encode hands the data of a block of all runs to put, piece by piece, and returns the block without them.
+func (t *Returns) encode(put func([]byte)) block {
+	var p packer
+	var data []byte
+	t.Each(func(r *Run) {
+		if data = p.add(data, r); len(data) >= packScratch {
+			put(data)
+			data = data[:0]
+		}
+	})
+	put(p.flush(data))
+	return p.block
+}
+
+// inPages stands in place of a ledger's count of chunks if a count of pages follows.
+const inPages = math.MaxInt32
+
+// Code writes the ledger, or reads it into the zero value. It writes chunk by chunk, each with what item codes. If paged, a long ledger is
+// written in full pages instead, which are several times smaller, and have what note codes.
+func (l *Ledger[N]) Code(w *codec.Codec, paged bool, item func(*Noted[N]), note func(*N, *codec.Codec)) {
+	chunks := l.chunks()
+	n := chunks
+	if paged && chunks > looseRuns {
+		n = inPages
+	}
+	one := func(c *Chunk[N]) {
+		codec.Int64(w, &c.First, &c.Open)
+		item(&c.Item)
+	}
+	switch n = codec.Count(w, n); {
+	case n == inPages && paged:
+		l.codePages(w, (chunks+pageRuns-1)/pageRuns, note)
+	case !w.Reading:
+		l.Each(one)
+	default:
+		for ; n > 0 && !w.Bad; n-- {
+			var c Chunk[N]
+			one(&c)
+			l.restore(c)
+		}
+	}
+}
+
+func (l *Ledger[N]) codePages(w *codec.Codec, pages int, note func(*N, *codec.Codec)) {
+	if pages = codec.Count(w, pages); !w.Reading {
+		packChunks(l.Each, func(_ uint64, p *packedChunks[N]) { p.code(w, note) })
+		return
+	}
+	for ; pages > 0 && !w.Bad; pages-- {
+		var p packedChunks[N]
+		if p.code(w, note); !w.Bad {
+			p.each(func(c *Chunk[N]) bool { l.restore(*c); return true })
+		}
+	}
+}
+
+func (p *packedChunks[N]) code(w *codec.Codec, note func(*N, *codec.Codec)) {
+	p.runs.code(w)
+	codec.Bytes(w, &p.numbers)
+	codec.List(w, &p.notes, func(n *repeatedNote[N]) {
+		codec.Int32(w, &n.chunks)
+		note(&n.note, w)
+	})
 }
 
 // Code writes the wheel, or reads it into the zero value.

@@ -1,0 +1,66 @@
+package queue
+
+import (
+	"bytes"
+	"runtime"
+	"slices"
+	"testing"
+
+	"github.com/warrenmq/warren/store/format"
+)
+
+func heapBytes() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+// longestWrite is a writer that keeps only the length of that.
+type longestWrite int
+
+func (l *longestWrite) Write(p []byte) (int, error) {
+	*l = max(*l, longestWrite(len(p)))
+	return len(p), nil
+}
+
+// TestABacklogStaysSmallInEveryState: messages of different sizes are a run each, and all of a queue can change its state at once.
+func TestABacklogStaysSmallInEveryState(t *testing.T) {
+	const messages, bytesEach = 100_000, 24
+	hold := &Attach{Queue: 1, Consumer: 1, Window: 1 << 31}
+	back := []Command{hold, &Down{Node: 1, First: 1, Last: 1}}
+	for name, c := range map[string]struct {
+		config   func(*Config)
+		commands []Command
+		count    func(*queue) int64
+	}{
+		"ready":            {nil, nil, func(q *queue) int64 { return q.ready }},
+		"unacked":          {nil, []Command{hold}, func(q *queue) int64 { return q.unacked }},
+		"requeued":         {nil, back, func(q *queue) int64 { return q.returned.Count }},
+		"requeued, quorum": {quorum, back, func(q *queue) int64 { return q.returned.Count }},
+		"expired":          {func(c *Config) { c.DeadLetter, c.MessageTTLMs = true, 10 }, nil, func(q *queue) int64 { return int64(q.outbox.Len()) }},
+	} {
+		before, w := heapBytes(), newBench()
+		w.commands(t, &Raise{Format: format.V3}, declare(1, c.config))
+		for range messages / 1000 {
+			w.apply(t, w.batch(SessionKey{1, 2}, burstOf(1000, true, 1)))
+		}
+		w.entry.Time += 100
+		w.commands(t, c.commands...)
+		w.effects = nil
+		heap, data := heapBytes()-before, snapshot(t, w.set)
+		var buffered longestWrite
+		if err := w.set.Snapshot(&buffered); err != nil || heap > messages*bytesEach || len(data) > messages*bytesEach || int(buffered) > len(data)/2 {
+			t.Errorf("%s: %d bytes of memory, a snapshot of %d, %d of them buffered; %v", name, heap, len(data), buffered, err)
+		}
+		read := restored(t, data, nil)
+		if n := c.count(read.queues[1]); n != messages || !bytes.Equal(snapshot(t, read), data) || !slices.Equal(lettersOf(read), lettersOf(w.set)) {
+			t.Errorf("%s: %d messages after a restart, or they are others", name, n)
+		}
+	}
+}
+
+func lettersOf(s *Set) (list []DeadLetter) {
+	s.Outbox(1, 0, func(d DeadLetter) bool { list = append(list, d); return true })
+	return list
+}
