@@ -6,7 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/store/format"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 func heapBytes() int64 {
@@ -63,4 +65,26 @@ func TestABacklogStaysSmallInEveryState(t *testing.T) {
 func lettersOf(s *Set) (list []DeadLetter) {
 	s.Outbox(1, 0, func(d DeadLetter) bool { list = append(list, d); return true })
 	return list
+}
+
+// TestOneConfirmForMessagesOfDifferentSizes: it covers no refused message, and none of another batch.
+func TestOneConfirmForMessagesOfDifferentSizes(t *testing.T) {
+	w := newBench()
+	w.commands(t, &Raise{Format: format.V3}, declare(1, func(c *Config) { c.Overflow, c.MaxLengthBytes = RejectPublish, 100 }))
+	number := uint64(0)
+	sized := func(sizes ...int) oplog.Batch {
+		return w.batch(SessionKey{1, 2}, func(b *Batch) {
+			for _, size := range sizes {
+				number++
+				b.Publish(1, number, []ID{1}, &message.Message{Props: make([]byte, 2), Body: make([]byte, size)})
+			}
+		})
+	}
+	w.apply(t, sized(1, 2, 3, 200, 4, 5), sized(6, 7))
+	answer := func(kind Kind, first uint64, count uint32) Effect {
+		return Effect{Kind: kind, To: SessionKey{1, 2}, Channel: 1, Number: first, Count: count}
+	}
+	if !slices.Equal(w.effects, []Effect{answer(Confirm, 1, 3), answer(Refuse, 4, 1), answer(Confirm, 5, 2), answer(Confirm, 7, 2)}) {
+		t.Errorf("%+v", w.effects)
+	}
 }

@@ -222,6 +222,8 @@ type publish struct {
 	at        uint32     // where records begin in the entry
 	again     bool       // the batch was applied before
 	waited    *parkedRun // the parked run that is being published, if any
+
+	confirmEnd int // the length of Set.out after the last Confirm for this command; 0: there was none
 }
 
 func (p *publish) target(i int) ID { return ID(le.Uint64(p.targets[8*i:])) }

@@ -138,9 +138,22 @@ func (s *Set) respond(p *publish, number uint64, count uint32, all publishResult
 		if p.waited != nil && s.transferConfirm(p.waited) {
 			break
 		}
-		s.emit(Effect{Kind: Confirm, To: s.from, Channel: p.channel, Number: number, Count: count, Redelivered: p.again})
+		s.confirm(p, number, count)
 	}
 	return number + uint64(count)
+}
+
+// confirm confirms messages. From format.V3 on, it extends the last effect if that confirms the ones before them in the same command.
+// Confirms of different batches must stay apart: a route counts each for one batch.
+func (s *Set) confirm(p *publish, number uint64, count uint32) {
+	if n := len(s.out); n > 0 && n == p.confirmEnd && s.format >= format.V3 {
+		if last := &s.out[n-1]; last.Number+uint64(last.Count) == number {
+			last.Count += count
+			return
+		}
+	}
+	s.emit(Effect{Kind: Confirm, To: s.from, Channel: p.channel, Number: number, Count: count, Redelivered: p.again})
+	p.confirmEnd = len(s.out)
 }
 
 // enqueue makes r ready in q.

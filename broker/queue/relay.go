@@ -44,14 +44,18 @@ func (s *Set) releaseDue(q *queue) {
 	if q.waiting.Count == 0 {
 		return
 	}
-	q.waiting.Due(s.now, func(r runs.Run) {
+	release := func(r runs.Run) {
 		r.Due = 0
 		if q.config.Type == Relay {
 			s.deadLetter(q, r, Due)
 			return
 		}
 		q.putBack(r)
-	})
+	}
+	if s.format >= format.V3 {
+		q.waiting.CatchUp(s.now, release)
+	}
+	q.waiting.Due(s.now, release)
 }
 
 // retryDelay returns how long a returned message is delayed, 0 if it is not.

@@ -55,7 +55,7 @@ func (c *consumer) resume(next uint64, out []Effect) []Effect {
 		out[at].Number = c.next
 	}
 	bytes := max(c.window, 0)
-	c.unacked.Each(func(chunk *runs.Chunk[deliveryTime]) {
+	c.unacked.From(next, func(chunk *runs.Chunk[deliveryTime]) bool {
 		for open := chunk.Open; open != 0; {
 			from := bits.TrailingZeros64(open)
 			count := bits.TrailingZeros64(^(open >> from))
@@ -71,6 +71,7 @@ func (c *consumer) resume(next uint64, out []Effect) []Effect {
 				out = append(out, c.delivery(first+uint64(skip), r, &chunk.Item.Run))
 			}
 		}
+		return true
 	})
 	out[at].Ready = uint64(bytes)
 	return out

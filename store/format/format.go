@@ -41,6 +41,7 @@ const (
 	//   - timers that leave out a jump of the clock at the next start
 	//   - priorities of policies with a fraction
 	//   - bundles, in which a record travels to a node once for all its consumers there
+	//   - long ledgers that snapshots have in pages, one confirm for a publish of several runs, and delays that catch up second by second
 	V3 Version = 3
 	// Newest is the highest format that this program knows.
 	Newest = V3

@@ -81,7 +81,20 @@ func (w *slots) insert(r Run) {
 	w.near = slices.Insert(w.near, i, r)
 }
 
-// Due removes and visits the runs that are due, earliest first.
+// CatchUp calls Due for one past second after another, while the wheel holds many messages. After an outage millions may be due, which
+// a single call would unpack all at once.
+func (w *Wheel) CatchUp(now int64, visit func(Run)) {
+	for w.Count > looseRuns {
+		second := wheelWidths[0]
+		end := w.Next()/second*second + second - 1
+		if end >= now {
+			return
+		}
+		w.Due(end, visit)
+	}
+}
+
+// Due removes and visits the runs that are due, earliest first. visit must not change the wheel.
 func (w *Wheel) Due(now int64, visit func(Run)) {
 	if w.slots == nil {
 		return
@@ -96,7 +109,7 @@ func (w *Wheel) Due(now int64, visit func(Run)) {
 	if n == 0 {
 		return
 	}
-	ready := slices.Clone(w.near[:n])
+	ready := w.near[:n]
 	if n < len(w.near) {
 		w.near = w.near[n:]
 	} else {
@@ -130,7 +143,7 @@ func (w *slots) turn(now int64) {
 			})
 		}
 	}
-	slices.SortStableFunc(w.near, func(a, b Run) int { return cmp.Compare(a.Due, b.Due) }) // once: after an outage, millions may be due
+	slices.SortStableFunc(w.near, func(a, b Run) int { return cmp.Compare(a.Due, b.Due) }) // once: millions may be due
 }
 
 func sortedSlots(level map[int64]*Lane) []int64 {

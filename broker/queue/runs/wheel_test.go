@@ -115,3 +115,26 @@ func BenchmarkAllFallDueAtOnce(b *testing.B) {
 		})
 	}
 }
+
+// TestCatchingUpUnpacksLittle: after an outage of days, the same messages leave in the same order as by one call of Due.
+func TestCatchingUpUnpacksLittle(t *testing.T) {
+	const begins, days = int64(1_700_000_000_123), 3 * 86_400_000
+	rng := rand.New(rand.NewPCG(5, 5))
+	var once, stepped Wheel
+	for i := range uint64(20 * looseRuns) {
+		r := Run{Index: i + 1, Stride: 40, Count: 1, Due: begins + 1 + rng.Int64N(pickOne[int64](rng, 30_000, days))}
+		once.Add(r, begins)
+		stepped.Add(r, begins)
+	}
+	for _, now := range []int64{begins + days/2, begins + days} {
+		var got, want []Run
+		unpacked, left := int64(0), stepped.Count
+		leave := func(r Run) { got, unpacked, left = append(got, r), max(unpacked, left-stepped.Count), stepped.Count }
+		once.Due(now, func(r Run) { want = append(want, r) })
+		stepped.CatchUp(now, leave)
+		stepped.Due(now, leave)
+		if !slices.Equal(got, want) || unpacked > looseRuns {
+			t.Errorf("%d of %d messages, or in another order; %d at once", len(got), len(want), unpacked)
+		}
+	}
+}
