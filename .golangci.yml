@@ -437,7 +437,7 @@ linters:
              github.com/warrenmq/warren/broker/management/api$, github.com/warrenmq/warren/broker/management/cluster$,
              github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/session$,
              github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/usage$, github.com/warrenmq/warren/store/format$,
-             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/stats$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-management-history:
           {list-mode: lax, files: ["**/broker/management/history/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/management/api$,

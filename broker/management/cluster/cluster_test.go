@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/stats"
 )
 
 // TestNodesAskEachOther by bytes that are carried by hand: what each says is there, what one does not say is missing, and it is
@@ -79,12 +80,13 @@ func TestNodesAskEachOther(t *testing.T) {
 
 // TestSumsOfNodes: numbers are added, samples by their time, lists joined, and texts stay.
 func TestSumsOfNodes(t *testing.T) {
-	own := plain(api.Object{
-		"name": "own", "messages": 3, "rates": api.Object{"rate": api.Float(1.5), "samples": []api.Object{{"sample": 5, "timestamp": 20}, {"sample": 1, "timestamp": 10}}},
+	own := Sum(api.Object{
+		"name": "own", "messages": 3, "rates": api.Object{"rate": api.Float(1.5), "samples": []stats.Sample{{Value: 5, Time: 20}, {Value: 1, Time: 10}}},
+	}, api.Object{
+		"name": "other", "messages": 4, "more": 1, "rates": api.Object{"rate": api.Float(2), "samples": []any{
+			api.Object{"sample": json.Number("7"), "timestamp": json.Number("20")}, api.Object{"sample": 2, "timestamp": 30},
+		}},
 	})
-	add(own, plain(api.Object{
-		"name": "other", "messages": 4, "more": 1, "rates": api.Object{"rate": api.Float(2), "samples": []api.Object{{"sample": 7, "timestamp": 20}, {"sample": 2, "timestamp": 30}}},
-	}))
 	said, err := json.Marshal(own)
 	if err != nil {
 		t.Fatal(err)
@@ -92,5 +94,13 @@ func TestSumsOfNodes(t *testing.T) {
 	want := `{"messages":7,"more":1,"name":"own","rates":{"rate":3.5,"samples":[{"sample":12,"timestamp":20},{"sample":1,"timestamp":10},{"sample":2,"timestamp":30}]}}`
 	if string(said) != want {
 		t.Errorf("%s\nwant %s", said, want)
+	}
+}
+
+// TestASumCopiesNothing: the overview makes one for each vhost of its user.
+func TestASumCopiesNothing(t *testing.T) {
+	total, one := api.Object{"details": api.Object{"count": 1}}, api.Object{"details": api.Object{"count": 1}}
+	if n := testing.AllocsPerRun(10, func() { total = Sum(total, one) }); n > 1 {
+		t.Errorf("%v allocations for one number", n)
 	}
 }

@@ -3,12 +3,12 @@ package cluster
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 
 	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/stats"
 )
 
-// Sum adds up the statistics that several nodes report for the same object.
+// Sum adds up the statistics that several nodes report for the same object. All objects are handed over: the result is made of them.
 func Sum(first api.Object, more ...api.Object) api.Object {
 	if len(more) == 0 {
 		return first
@@ -60,15 +60,17 @@ func sum(a, b any) any {
 
 // joined concatenates two lists. Samples with the same timestamp are added up instead.
 func joined(a, b []any) []any {
-	at := map[string]api.Object{}
+	at := make(map[float64]api.Object, len(a))
 	for _, value := range a {
 		if o, ok := value.(api.Object); ok && o["timestamp"] != nil {
-			at[fmt.Sprint(o["timestamp"])] = o
+			ms, _ := api.Number(o["timestamp"])
+			at[ms] = o
 		}
 	}
 	for _, value := range b {
 		o, _ := value.(api.Object)
-		if same := at[fmt.Sprint(o["timestamp"])]; same != nil && o != nil {
+		ms, _ := api.Number(o["timestamp"])
+		if same := at[ms]; same != nil && o != nil {
 			same["sample"] = sum(same["sample"], o["sample"])
 			continue
 		}
@@ -77,19 +79,15 @@ func joined(a, b []any) []any {
 	return a
 }
 
-// plain round-trips a value through JSON, so that it has the same types as an object from another node and can be added to one.
-func plain(value any) api.Object {
-	data, err := json.Marshal(value)
-	if err != nil {
-		bug("an object cannot be written: %v", err)
-	}
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.UseNumber()
-	o := api.Object{}
-	if err := d.Decode(&o); err != nil {
-		bug("an object cannot be read: %v", err)
+// plain gives the samples in an object the types that they have in another node's answer, so that the two can be added.
+func plain(o api.Object) api.Object {
+	for key, value := range o {
+		switch v := value.(type) {
+		case api.Object:
+			plain(v)
+		case []stats.Sample:
+			o[key] = api.Each(v, func(s stats.Sample) any { return api.Object{"sample": s.Value, "timestamp": s.Time} })
+		}
 	}
 	return o
 }
-
-func bug(format string, values ...any) { panic("cluster: " + fmt.Sprintf(format, values...)) }
