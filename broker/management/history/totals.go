@@ -34,6 +34,7 @@ type Share struct {
 type namesAsked struct {
 	Names [][2]string `json:"names"`
 	Query string      `json:"query"`
+	Needs api.Needs   `json:"needs"` // the first release ignores it
 }
 
 // Overview returns the statistics of the whole cluster for the overview.
@@ -109,18 +110,22 @@ func (s *Sampler) vhostsHere(_ context.Context, asked namesAsked) ([]api.Object,
 		wanted[name[0]] = true
 	}
 	octets, ages := octetsByVHost(s.traffic(wanted)), AgesOf(asked.Query)
-	return api.Each(asked.Names, func(name [2]string) api.Object { return s.vhost(name[0], octets, ages) }), nil
+	return api.Each(asked.Names, func(name [2]string) api.Object { return asked.Needs.Keep(s.vhost(name[0], octets, ages)) }), nil
 }
 
 // exchangesHere returns this node's statistics for exchanges.
 func (s *Sampler) exchangesHere(_ context.Context, asked namesAsked) ([]api.Object, error) {
 	ages := AgesOf(asked.Query)
-	return api.Each(asked.Names, func(name [2]string) api.Object { return s.exchange(name, ages) }), nil
+	return api.Each(asked.Names, func(name [2]string) api.Object { return asked.Needs.Keep(s.exchange(name, ages)) }), nil
 }
 
-// addUp adds the summed statistics of all nodes to objects.
+// addUp adds the summed statistics of all nodes to objects, unless the request needs only fields that they have already.
 func addUp(q *api.Request, ask *cluster.Question[namesAsked, []api.Object], objects []api.Object, names [][2]string) {
-	said, _ := ask.Everywhere(q.Context(), namesAsked{names, q.HTTP.URL.RawQuery}) // this node always answers
+	needs := q.Needs()
+	if len(objects) == 0 || needs.Only(func(field string) bool { return objects[0][field] != nil }) {
+		return
+	}
+	said, _ := ask.Everywhere(q.Context(), namesAsked{names, q.HTTP.URL.RawQuery, needs}) // this node always answers
 	for i, o := range objects {
 		var more []api.Object
 		for _, one := range said[1:] {

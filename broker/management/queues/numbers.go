@@ -24,26 +24,27 @@ const (
 
 // queuesAsked asks the leaders of queues for their statistics.
 type queuesAsked struct {
-	IDs    []uint64 `json:"ids"`
-	Detail int      `json:"detail"`
-	Query  string   `json:"query"` // specifies the requested history
+	IDs    []uint64  `json:"ids"`
+	Detail int       `json:"detail"`
+	Query  string    `json:"query"` // specifies the requested history
+	Needs  api.Needs `json:"needs"` // the first release ignores it
 }
 
 // queuesHere describes queues that are led here.
 func (s *API) queuesHere(ctx context.Context, asked queuesAsked) (map[uint64]api.Object, error) {
 	s.Nodes.AwaitThaw(ctx)
 	queues := s.QueuesByID(asked.IDs)
-	objects := map[uint64]api.Object{}
+	objects, ages := map[uint64]api.Object{}, history.AgesOf(asked.Query)
 	numbers := s.askQueueNumbers(ctx, queues, asked.Detail)
 	for _, q := range queues {
 		if n, known := numbers[q.ID]; known {
 			o := api.Object{"node": s.Node}
-			s.describe(o, q, &n, asked.Detail, history.AgesOf(asked.Query))
+			s.describe(o, q, &n, asked.Detail, ages)
 			s.addOwner(o, q)
 			if q.Type != classicType {
 				o["leader"] = s.Node
 			}
-			objects[q.ID] = o
+			objects[q.ID] = asked.Needs.Keep(o)
 		}
 	}
 	return objects, nil
@@ -66,9 +67,14 @@ func (s *API) describe(o api.Object, q *topology.Queue, n *queueNumbers, detail 
 	}
 }
 
-// describeAll adds the statistics from the queues' leaders to queue objects, asking each node once. Objects whose nodes do not answer stay unchanged.
+// describeAll adds the needed statistics from the leaders to queue objects, asking each node once. Objects whose nodes do not answer stay unchanged.
 func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, detail int) {
-	s, a := q.API, history.AgesOf(q.HTTP.URL.RawQuery)
+	s, a, needs := q.API, history.AgesOf(q.HTTP.URL.RawQuery), q.Needs()
+	if needs.Only(knownHere) {
+		return
+	} else if needs.Only(knownWithCounts) {
+		detail = onlyCounts
+	}
 	s.Nodes.AwaitThaw(q.Context())
 	led := s.Groups()
 	numbers := s.askQueueNumbers(q.Context(), queues, detail)
@@ -93,7 +99,7 @@ func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, de
 		for id, i := range elsewhere {
 			for _, node := range whom(queues[i].Group) {
 				if slices.Contains(lives, node) || node == s.Nodes.Self && newHere(queues[i].Group) {
-					questions[node] = queuesAsked{append(questions[node].IDs, id), detail, q.HTTP.URL.RawQuery}
+					questions[node] = queuesAsked{append(questions[node].IDs, id), detail, q.HTTP.URL.RawQuery, needs}
 				}
 			}
 		}
@@ -108,6 +114,22 @@ func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, de
 	}
 	ask(func(group uint64) []uint64 { return []uint64{s.Nodes.Leader(group)} })
 	ask(s.Nodes.Members) // any of them may have become the leader meanwhile
+}
+
+// knownHere reports whether a field of a queue needs no answer from its leader.
+func knownHere(field string) bool {
+	for _, plain := range plainFields {
+		if plain.name == field {
+			return true
+		}
+	}
+	return field == "state" || field == "members" || field == "online"
+}
+
+// knownWithCounts reports whether a field needs no more detail than onlyCounts.
+func knownWithCounts(field string) bool {
+	return knownHere(field) || field == "node" || field == "leader" ||
+		slices.ContainsFunc(queueCounters[:countFields], func(c queueCounter) bool { return c.name == field })
 }
 
 // countAsked asks a node for one counter of the listed queues, or of all queues.
