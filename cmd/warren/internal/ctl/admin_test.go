@@ -64,26 +64,26 @@ func TestAdminAsksNothingAfterAMistake(t *testing.T) {
 
 func TestAdminHeedsItsOptions(t *testing.T) {
 	for args, want := range map[string]string{
-		"queues list --vhost v":                                       "GET /api/queues/v",
+		"queues list --vhost v":                                       "GET /api/queues/v?columns=name%2Cmessages%2Cvhost",
 		"queues purge --quiet --name q -V v --non-interactive":        "DELETE /api/queues/v/q/contents",
 		"parameters set --vhost v --component c --name n --value 1":   "PUT /api/parameters/c/v/n",
 		"definitions export_from_vhost --vhost=v":                     "GET /api/definitions/v",
 		"definitions export_from_vhost":                               "GET /api/definitions/%2F",
 		"import - vhost=v":                                            "POST /api/definitions/v",
-		"list queues vhost=v":                                         "GET /api/queues/v",
-		"-u ann -p secret list queues":                                "GET /api/queues",
+		"list queues vhost=v":                                         "GET /api/queues/v?columns=name%2Cmessages%2Cvhost",
+		"-u ann -p secret list queues":                                "GET /api/queues?columns=name%2Cmessages%2Cvhost",
 		"parameters clear --component c --name n -Vv":                 "DELETE /api/parameters/c/v/n",
 		"parameters clear --component c --name n --idempotently -V v": "DELETE /api/parameters/c/v/n",
 		"queues delete --name q --idempotently -V v":                  "DELETE /api/queues/v/q",
 		"users permissions":                                           "GET /api/permissions",
 		"users limits":                                                "GET /api/user-limits",
 		"users limits --username ann":                                 "GET /api/user-limits/ann",
-		"queues list --page-size 10":                                  "GET /api/queues",
+		"queues list --page-size 10":                                  "GET /api/queues?columns=name%2Cmessages%2Cvhost",
 		"definitions export --stdout":                                 "GET /api/definitions",
 		"definitions import --stdin":                                  "POST /api/definitions",
 		"show memory_breakdown_in_bytes --node n":                     "GET /api/overview",
 		"health_check port_listener --port 5672":                      "GET /api/overview",
-		"-S messages -R list queues":                                  "GET /api/queues?sort=messages&sort_reverse=true",
+		"-S messages -R list queues":                                  "GET /api/queues?columns=name%2Cmessages%2Cvhost&sort=messages&sort_reverse=true",
 	} {
 		f := newFake(t, nil)
 		if _, stderr, _ := f.run("rabbitmqadmin", strings.Fields(args)...); len(f.asked) == 0 || f.asked[0] != want {
@@ -251,10 +251,10 @@ func TestAdminTakesTheShortFormsOfV1(t *testing.T) {
 	}
 	for args, want := range map[string]string{
 		"purge queue name=q":                                           "DELETE /api/queues/d/q/contents",
-		"list queues":                                                  "GET /api/queues",
+		"list queues":                                                  "GET /api/queues?columns=name%2Cmessages%2Cvhost",
 		"-uann -pa=b purge queue name=q -Vv":                           "DELETE /api/queues/v/q/contents",
-		"list queues --user=ann -p a":                                  "GET /api/queues",
-		"--user=ann --pass=a list queues":                              "GET /api/queues",
+		"list queues --user=ann -p a":                                  "GET /api/queues?columns=name%2Cmessages%2Cvhost",
+		"--user=ann --pass=a list queues":                              "GET /api/queues?columns=name%2Cmessages%2Cvhost",
 		"declare binding source=x destination=y destination_type=e":    "POST /api/bindings/d/e/x/e/y",
 		"delete binding source=x destination=q destination_type=queue": "DELETE /api/bindings/d/e/x/q/q/~",
 	} {

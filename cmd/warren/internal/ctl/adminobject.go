@@ -242,6 +242,8 @@ func (a *admin) list(noun string) error {
 	}
 	if len(a.names) > 0 && strings.HasSuffix(a.format, "json") && a.values["vhost"] == "" { // the filter below needs its column
 		a.query.Set("columns", strings.Join(a.names, ","))
+	} else if !strings.HasSuffix(a.format, "json") && a.depth == 0 && slices.Contains(gathered, noun) {
+		a.query.Set("columns", fieldsOf(columnsOf(cmp.Or(strings.Join(a.names, " "), columns)+" vhost")))
 	}
 	var rows []object
 	if err := a.client.get(strings.TrimSuffix(path+"?"+a.query.Encode(), "?"), &rows); err != nil {

@@ -28,6 +28,9 @@ func newFake(t *testing.T, answers map[string]string) *fakeAPI {
 		}
 		key := r.Method + " " + r.URL.RequestURI()
 		answer, known := f.answers[key]
+		if !known && r.URL.Query().Has("columns") {
+			answer, known = f.columns(*r.URL)
+		}
 		if !known && key == "GET /api/whoami" {
 			return
 		}
@@ -331,12 +334,12 @@ func TestAdmin(t *testing.T) {
 		{"purge queue name=q", "queue purged\n", "DELETE /api/queues/%2F/q/contents "},
 		{"publish routing_key=q payload=hi", "Message published but NOT routed\n", `POST /api/exchanges/%2F/amq.default/publish {"payload":"hi","payload_encoding":"string","properties":{},"routing_key":"q"}`},
 		{"-q delete queue name=q", "", "DELETE /api/queues/%2F/q "},
-		{"list queues", "+--------+----------+\n|  name  | messages |\n+--------+----------+\n| queue1 | 1        |\n+--------+----------+\n", "GET /api/queues "},
-		{"-f tsv list queues name", "name\nqueue1\n", "GET /api/queues "},
-		{"-f bash list queues name", "queue1 \n", "GET /api/queues "},
+		{"list queues", "+--------+----------+\n|  name  | messages |\n+--------+----------+\n| queue1 | 1        |\n+--------+----------+\n", "GET /api/queues?columns=name%2Cmessages%2Cvhost "},
+		{"-f tsv list queues name", "name\nqueue1\n", "GET /api/queues?columns=name%2Cvhost "},
+		{"-f bash list queues name", "queue1 \n", "GET /api/queues?columns=name%2Cvhost "},
 		{"--vhost v declare queue --name q --type quorum --auto-delete false", "queue declared\n", `PUT /api/queues/v/q {"arguments":{"x-queue-type":"quorum"},"auto_delete":false,"durable":true}`},
 		{"declare stream --name q", "queue declared\n", `PUT /api/queues/%2F/q {"arguments":{"x-queue-type":"stream"},"auto_delete":false,"durable":true}`},
-		{"--non-interactive queues list", "name\tmessages\nqueue1\t1\n", "GET /api/queues "},
+		{"--non-interactive queues list", "name\tmessages\nqueue1\t1\n", "GET /api/queues?columns=name%2Cmessages%2Cvhost "},
 		{"queues delete --name none --idempotently", "queue deleted\n", "DELETE /api/queues/%2F/none "},
 		{"declare user --name u --password p", "user declared\n", `PUT /api/users/u {"password":"p","tags":""}`},
 		{"declare permissions --user u --configure=.* --read .* --write .*", "permission declared\n", `PUT /api/permissions/%2F/u {"configure":".*","read":".*","write":".*"}`},

@@ -164,14 +164,15 @@ func offlineQueues(c *call) ([]object, error) { return queuesThat(c, isOffline) 
 
 // queuesThat returns the wanted queues of the vhost; with --local, only those that the node leads.
 func queuesThat(c *call, wanted func(object) bool) ([]object, error) {
+	path := api("queues", c.host()) + "?columns=" + fieldsOf(c.cmd.columns.chosen(c)) + ",state"
 	if !c.has("local") {
-		return fetchMatching(c, api("queues", c.host()), wanted)
+		return fetchMatching(c, path, wanted)
 	}
 	node, err := c.node()
 	if err != nil {
 		return nil, err
 	}
-	return fetchMatching(c, api("queues", c.host()), func(q object) bool { return q["node"] == node && wanted(q) })
+	return fetchMatching(c, path+",node", func(q object) bool { return q["node"] == node && wanted(q) })
 }
 
 // isOffline reports whether the broker considers a queue unavailable.
@@ -244,6 +245,12 @@ func (l *listing) check(args []string) string {
 }
 
 func (l *listing) run(c *call) (output, error) {
+	rows, err := l.objects(c)
+	return show(rows, l.chosen(c)), err
+}
+
+// chosen returns the columns to show.
+func (l *listing) chosen(c *call) []column {
 	columns := columnsOf(l.base)
 	if names := wanted(c.args); !l.fixed && len(names) > 0 {
 		columns = nil
@@ -252,8 +259,21 @@ func (l *listing) run(c *call) (output, error) {
 			columns = append(columns, all[slices.IndexFunc(all, func(have column) bool { return have.name == name })])
 		}
 	}
-	rows, err := l.objects(c)
-	return show(rows, columns), err
+	return columns
+}
+
+// gathered are the lists whose statistics the broker gathers from all nodes, unless it is asked for other columns.
+var gathered = []string{"queues", "exchanges", "vhosts"}
+
+// fieldsOf returns the API's columns parameter for columns. It includes the name, because a row without fields is not sent as an object.
+func fieldsOf(columns []column) string {
+	fields := []string{"name"}
+	for _, col := range columns {
+		if field, _, _ := strings.Cut(strings.TrimRight(col.field, "{}$"), "."); !slices.Contains(fields, field) {
+			fields = append(fields, field)
+		}
+	}
+	return strings.Join(fields, ",")
 }
 
 // show returns an output with one row per object.
@@ -263,9 +283,12 @@ func show(objects []object, columns []column) output {
 }
 
 func (l *listing) objects(c *call) (rows []object, err error) {
-	if l.rows != nil {
+	switch {
+	case l.rows != nil:
 		rows, err = l.rows(c)
-	} else {
+	case slices.Contains(gathered, strings.TrimPrefix(l.name, "list_")):
+		err = c.client.get(c.path(l.path)+"?columns="+fieldsOf(l.chosen(c)), &rows)
+	default:
 		err = c.client.get(c.path(l.path), &rows)
 	}
 	if status(err) == http.StatusNotFound && l.absent != nil {

@@ -221,7 +221,7 @@ func nodeStatus(c *call) (output, error) {
 		return output{}, err
 	}
 	var vhosts []object
-	if err := c.client.get(api("vhosts"), &vhosts); err != nil {
+	if err := c.client.get(api("vhosts")+"?columns=name", &vhosts); err != nil {
 		return output{}, err
 	}
 	var b strings.Builder

@@ -90,7 +90,7 @@ var userCommands = []*command{
 		banner: bannerOf("Setting permissions for user {1:q} in all virtual hosts ..."),
 		run: func(c *call) (output, error) {
 			var vhosts []object
-			if err := c.client.get(api("vhosts"), &vhosts); err != nil {
+			if err := c.client.get(api("vhosts")+"?columns=name", &vhosts); err != nil {
 				return output{}, err
 			}
 			for _, v := range vhosts {
