@@ -137,3 +137,13 @@ does('who monitors sees the flow of a vhost that they may use', async ({ broker 
   await other.getByRole('heading', { name: 'How messages flow in theirs' }).waitFor();
   await other.context().close();
 });
+
+does('the list of vhosts asks only for what it shows', async ({ page }) => {
+  await api('PUT', 'vhosts/listed', { description: 'described', tags: 'tagged', encrypted: true });
+  const answer = page.waitForResponse(/api\/vhosts\?.*lengths_age/);
+  await go(page, 'vhosts');
+  const [first] = await (await answer).json();
+  assert.ok(first.messages_details.samples);
+  assert.equal(first.messages_ready_details, undefined);
+  await page.getByRole('row').filter({ hasText: /listed.*described.*tagged.*encrypted/ }).waitFor();
+});

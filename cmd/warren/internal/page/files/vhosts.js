@@ -16,10 +16,13 @@ import { h } from './tree.js';
  * @typedef {import('./place.js').Place} Place
  */
 
+const shown = ['name', 'description', 'tags', 'encrypted', 'default_queue_type', 'messages', 'messages_ready', 'messages_unacknowledged', 'messages_details',
+  'message_stats.publish_details.rate', 'message_stats.deliver_get_details.rate'].join();
+
 /** @type {import('./place.js').Page} */
 export const vhosts = {
   title: 'Virtual Hosts',
-  load: (at) => get('vhosts', recent('lengths'), at.signal),
+  load: (at) => get('vhosts', { columns: shown, ...recent('lengths') }, at.signal),
   view: (list, at) => table(at, 'Virtual Hosts', cut(at, list), [
     { head: 'Name', sort: 'name', show: (v) => (may(at.user, 'administrator') ? link(['vhosts', v.name]) : visible(v.name)) },
     { head: 'Description', sort: 'description', show: (v) => visible(v.description ?? '') },
