@@ -143,6 +143,8 @@ func (q *importing) importList(d definitions, of listSpec, vhost string) error {
 	take := q.importInOrder
 	if q.Editor.Shared && slices.Contains([]string{"queues", "exchanges", "bindings"}, of.list) {
 		take = q.importInLanes
+	} else if q.Editor.Shared && slices.Contains([]string{"users", "vhosts", "permissions"}, of.list) {
+		take = q.importPipelined
 	}
 	if i, err := take(of, objects); err != nil {
 		return withLocation(erlangError(err, objects[i]), d, of.list, i)

@@ -1,15 +1,19 @@
 package management
 
 import (
+	"cmp"
+	"fmt"
 	"hash/crc32"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// importLanes is how many queues, exchanges or bindings a cluster imports concurrently, so that they share etcd transactions.
+// importLanes is how many objects a cluster imports concurrently, so that they share etcd transactions.
 const importLanes = 128
 
 // importInLanes is the concurrent form of importInOrder. Some objects after the rejected one may have been imported.
@@ -57,4 +61,40 @@ func (q *importing) laneOf(list string, o api.Object, index int) uint32 {
 		}
 	}
 	return crc32.ChecksumIEEE([]byte(topology.CleanName(name)))
+}
+
+// importPipelined is importInOrder with shared etcd transactions. An object starts when the one before it has passed its checks and joined a
+// batch, so nothing behind an invalid object is imported.
+func (q *importing) importPipelined(of listSpec, objects []api.Object) (refused int, err error) {
+	var working cluster.TaskGroup
+	var failed atomic.Bool
+	errs, started := make([]error, len(objects)), map[string]bool{}
+	for i, o := range objects {
+		name := fmt.Sprint(o["name"])
+		if of.list == "permissions" {
+			name = fmt.Sprintln(o["vhost"], o["user"])
+		}
+		if started[name] || len(started) == importLanes { // the last of a name must win, and a failed batch is retried in any order
+			working.Wait()
+			clear(started)
+		}
+		if failed.Load() {
+			break
+		}
+		started[name] = true
+		passed := make(chan struct{})
+		pass, own := sync.OnceFunc(func() { close(passed) }), *q.Request
+		if limits, _ := o["limits"].(api.Object); of.list != "vhosts" || len(limits) == 0 { // a vhost's limits are checked in a later change
+			own.HTTP = q.HTTP.WithContext(topology.WhenBatched(q.HTTP.Context(), pass))
+		}
+		working.Go(func() {
+			defer pass()
+			if errs[i] = of.takeOne(&importing{request: &request{&own, q.Server}, before: q.before}, o); errs[i] != nil {
+				failed.Store(true)
+			}
+		})
+		<-passed
+	}
+	working.Wait()
+	return slices.IndexFunc(errs, func(err error) bool { return err != nil }), cmp.Or(errs...)
 }

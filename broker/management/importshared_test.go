@@ -3,8 +3,11 @@ package management
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -13,12 +16,18 @@ import (
 type etcd struct {
 	meta.Store
 	away, othersSilent atomic.Bool
+	before             func(meta.Txn) error // may delay or refuse a transaction
 }
 
 // Commit implements meta.Store.
 func (e *etcd) Commit(ctx context.Context, t meta.Txn, durable func(error)) (int64, error) {
 	if e.away.Load() {
 		return 0, meta.ErrUnavailable
+	}
+	if e.before != nil {
+		if err := e.before(t); err != nil {
+			return 0, err
+		}
 	}
 	return e.Store.Commit(ctx, t, durable)
 }
@@ -56,5 +65,61 @@ func TestAnImportSkipsOnlyWhatIsThereForSure(t *testing.T) {
 			w.etcd.away.Store(false)
 			importing(204, "etcd is back")
 		})
+	}
+}
+
+// tenantsFile is a file with 300 users, vhosts and permissions. Two of each have the same name.
+func tenantsFile() string {
+	of := func(kind, format string) string {
+		return list(kind, 300, func(i int) string { return fmt.Sprintf(format, min(i, 298), i) })
+	}
+	return "{" + of("users", `{"name":"u%d","tags":"t%d"}`) + "," + of("vhosts", `{"name":"v%d","description":"d%d"}`) + "," +
+		of("permissions", `{"user":"u%d","vhost":"v%[1]d","configure":"","write":"","read":"r%d"}`) + "}"
+}
+
+// importTenants returns the answer to an import, and what exists afterwards. Unless commit is nil, the broker is a node of a cluster.
+func importTenants(t *testing.T, file string, commit func(meta.Txn) error) (answer, state string) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		if commit != nil {
+			w.Editor.Shared, w.Editor.Others = true, w.etcd
+			w.etcd.before = func(txn meta.Txn) error { synctest.Wait(); return commit(txn) } // etcd is slower than all else
+		}
+		answer = w.as("guest", "POST", "/definitions", file).body
+		state = fmt.Sprint(w.get("/users?columns=name,tags"), w.get("/vhosts"), w.get("/permissions"))
+	})
+	return answer, state
+}
+
+func TestImportedTenantsShareTransactions(t *testing.T) {
+	commits := 0
+	if answer, _ := importTenants(t, tenantsFile(), func(meta.Txn) error { commits++; return nil }); answer != "" || commits > 120 {
+		t.Errorf("1200 changes took %d transactions: %s", commits, answer)
+	}
+}
+
+func TestTheLastTenantOfANameWinsThoughBatchesFail(t *testing.T) {
+	_, want := importTenants(t, tenantsFile(), nil)
+	answer, got := importTenants(t, tenantsFile(), func(txn meta.Txn) error {
+		if len(txn.Guards) > 2 {
+			return meta.ErrConflict
+		}
+		return nil
+	})
+	if got != want {
+		t.Errorf("a cluster answers %q and has\n%s\nand a broker\n%s", answer, got, want)
+	}
+}
+
+func TestAClusterImportsNoTenantBehindARefusedOne(t *testing.T) {
+	for good, bad := range map[string]string{
+		`"t20"`: `7`, `"t21"`: `"","limits":{"no":1}`, `"d20"`: `"","default_queue_type":"no"`, `"d21"`: `"","limits":{"no":1}`,
+		`"r20"`: `"("`, `"user":"u21"`: `"user":"no"`,
+	} {
+		file := strings.Replace(tenantsFile(), good, bad, 1)
+		refusal, want := importTenants(t, file, nil)
+		if answer, got := importTenants(t, file, func(meta.Txn) error { return nil }); answer == "" || answer != refusal || got != want {
+			t.Errorf("%s for %s: a cluster answers %s and a broker %s; they have the same: %v", bad, good, answer, refusal, got == want)
+		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// An etcd transaction takes milliseconds, however small it is. In a cluster, changes to queues, exchanges and bindings that are planned
+// An etcd transaction takes milliseconds, however small it is. In a cluster, the common changes (Editor.independent) that are planned
 // while one transaction is in flight are therefore batched into the next. Each is planned without seeing the others, as if it came from
 // another node, so it joins a batch only if it shares no written key with them. If a batch fails, each of its changes is planned again and
 // committed alone.
@@ -98,6 +98,10 @@ func (e *Editor) independent(c *Catalog, op meta.Op) bool {
 			return source != nil && (!source.AutoDelete || source.outgoing.Len() > unseenMax)
 		}
 		return !source.Ordered()
+	case sectionUser, sectionPermission:
+		return !op.Delete
+	case sectionVHost, sectionOperator: // only of a new vhost
+		return c.VHost(names[0]) == nil && (e.VHostLimit <= 0 || e.VHostLimit-int64(c.vhosts.Len()) > room)
 	}
 	return false
 }
@@ -213,6 +217,14 @@ func (b *batch) await(ctx context.Context) error {
 	return ctx.Err() // a cancelled change may have been left out
 }
 
+type batchedKey struct{}
+
+// WhenBatched returns a context whose changes call batched when they have joined a batch. After that, only a failure of the cluster or a
+// concurrent change can get them refused.
+func WhenBatched(ctx context.Context, batched func()) context.Context {
+	return context.WithValue(ctx, batchedKey{}, batched)
+}
+
 // commitInBatch commits a change as part of a batch and waits until all nodes have seen it. again means that the change had to wait for
 // another batch, which has ended, and must be planned again.
 func (e *Editor) commitInBatch(m batchMember, durable func(error), leave func()) (again bool, err error) {
@@ -223,6 +235,9 @@ func (e *Editor) commitInBatch(m batchMember, durable func(error), leave func())
 		return true, e.batches[0].await(m.ctx)
 	}
 	leave()
+	if batched, is := m.ctx.Value(batchedKey{}).(func()); is {
+		batched()
+	}
 	if err = b.await(m.ctx); err == nil {
 		err = b.err
 	}

@@ -179,6 +179,7 @@ func TestACrowdKeepsToLimits(t *testing.T) {
 	const room = 100
 	for what, limit := range map[string]func(*world){
 		"queues of a vhost": func(w *world) { w.must(w.SetVHostLimit(ctx, "/", "max-queues", json.Number(fmt.Sprint(room)))) },
+		"vhosts":            func(w *world) { w.VHostLimit = 1 + room },
 		"all queues":        func(w *world) { w.QueueLimit = room },
 		"exchanges":         func(w *world) { w.ExchangeLimit = int64(w.vhost().ExchangeCount()) + room },
 	} {
@@ -187,6 +188,9 @@ func TestACrowdKeepsToLimits(t *testing.T) {
 			declare := func(name string) error { _, err := w.declareQueue(name); return err }
 			if what == "exchanges" {
 				declare = func(name string) error { return w.declareExchange(name, "direct") }
+			}
+			if what == "vhosts" {
+				declare = func(name string) error { _, err := w.PutVHost(ctx, name, nil); return err }
 			}
 			if got := atOnce(3*room, declare)["ok"]; got != room {
 				t.Errorf("%s: %d were let in", what, got)
