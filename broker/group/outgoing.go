@@ -17,7 +17,7 @@ const remoteMost = 8 << 20
 type parcel struct {
 	to     queue.SessionKey
 	events []Event
-	bytes  int  // that the events carry
+	bytes  int  // the weight of the events
 	mixed  bool // not all of them are deliveries
 	asked  bool // room has been queried in this round
 	room   bool
@@ -31,8 +31,8 @@ func (o *outgoing) add(e Event) {
 	if o.last == nil || o.last.to != e.To {
 		o.last = o.parcel(e.To)
 	}
-	o.last.events = append(o.last.events, e)
-	o.last.bytes += len(e.Data)
+	o.last.events = append(GrowEvents(o.last.events, 1), e)
+	o.last.bytes += e.Weight()
 	if o.last.remote {
 		o.remote += len(e.Data)
 	}
@@ -75,7 +75,7 @@ func (o *outgoing) send(x *Inboxes) {
 	x.post(o.sorted)
 	clear(o.sorted)
 	for _, p := range o.list {
-		clear(p.events)
+		p.events = EmptyEvents(p.events)
 		delete(o.byTo, p.to)
 	}
 	o.last, o.remote = nil, 0

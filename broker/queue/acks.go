@@ -29,6 +29,7 @@ func (s *Set) release(c *consumer, from, to uint64, visit func(runs.Run)) int {
 	q := c.queue
 	return c.unacked.Take(from, to, func(chunk *runs.Chunk[deliveryTime], taken uint64) {
 		chunk.Item.Select(taken, func(r runs.Run) {
+			s.unacked -= int64(r.Count)
 			q.unacked -= int64(r.Count)
 			q.held -= r.Bytes()
 			visit(r)
@@ -74,10 +75,14 @@ func (s *Set) requeueRange(c *consumer, from, to uint64, cause Cause) {
 		})
 		return
 	}
+	var reach runs.Place
+	if cause == CauseUndelivered && c.unacked.Len() > 0 {
+		reach = q.overtakenBy(c)
+	}
 	s.release(c, from, to, func(back runs.Run) {
 		if cause == CauseUndelivered {
 			s.countDelivered(c, &back, -1)
-			s.requeueUndelivered(q, c, back, q.putBack)
+			s.requeueUndelivered(reach, back, q.putBack)
 			return
 		}
 		back.Flags |= runs.Redelivered

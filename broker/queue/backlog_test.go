@@ -88,3 +88,21 @@ func TestOneConfirmForMessagesOfDifferentSizes(t *testing.T) {
 		t.Errorf("%+v", w.effects)
 	}
 }
+
+// TestManyShortLedgersArePacked: consumers with a usual prefetch count hold a large backlog between them.
+func TestManyShortLedgersArePacked(t *testing.T) {
+	const consumers, prefetch, bytesEach = 300, 1000, 50
+	before, w := heapBytes(), newBench()
+	w.commands(t, declare(1, nil))
+	for i := range uint32(consumers) {
+		w.apply(t, w.batch(SessionKey{1, 2}, burstOf(prefetch, true, 1)))
+		w.commands(t, &Attach{Queue: 1, Consumer: i + 1, Prefetch: prefetch, Window: 1 << 31})
+	}
+	if heap := heapBytes() - before; heap > consumers*prefetch*bytesEach {
+		t.Errorf("%d bytes a message", heap/(consumers*prefetch))
+	}
+	w.set = restored(t, snapshot(t, w.set), func(uint64, int64) {})
+	if w.commands(t, &Down{Node: 1, First: 1, Last: 1}); w.set.unacked != 0 {
+		t.Errorf("%d messages count as unacked without a consumer", w.set.unacked)
+	}
+}

@@ -144,6 +144,17 @@ func (s *Set) handOver(q *queue, c *consumer, first uint64, r runs.Run) {
 	s.trackAckTimeout(q, c)
 	q.unacked += int64(r.Count)
 	q.held += r.Bytes()
+	s.hold(c, first, r)
+}
+
+// manyUnacked is the count of a group's unacked messages from which even short ledgers are packed.
+const manyUnacked = 1 << 16
+
+// hold adds r to a consumer's unacked messages, numbered from first.
+func (s *Set) hold(c *consumer, first uint64, r runs.Run) {
+	if s.unacked += int64(r.Count); s.unacked > manyUnacked {
+		c.unacked.Pack()
+	}
 	c.unacked.Push(first, r, deliveryTime(s.now))
 }
 

@@ -226,6 +226,7 @@ func (c *TakeBack) apply(s *Set) {
 		return
 	}
 	q.ownExtras()
+	reach := q.overtakenBy(nil)
 	q.outbox.Take(c.From, c.To, func(chunk *runs.Chunk[departure], taken uint64) {
 		chunk.Item.Select(taken, func(r runs.Run) {
 			q.outboxBytes -= r.Bytes()
@@ -233,7 +234,7 @@ func (c *TakeBack) apply(s *Set) {
 				s.releaseBytes(&r)
 				return
 			}
-			s.requeueUndelivered(q, nil, r, q.reinsert)
+			s.requeueUndelivered(reach, r, q.reinsert)
 		})
 		s.leaveOutbox(q.id, chunk, taken, false)
 	})

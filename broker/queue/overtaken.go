@@ -21,10 +21,10 @@ func (q *queue) overtakenBy(c *consumer) runs.Place {
 	return reach
 }
 
-// requeueUndelivered requeues messages that no client has seen, and marks the overtaken ones as redelivered.
-func (s *Set) requeueUndelivered(q *queue, c *consumer, back runs.Run, put func(runs.Run)) {
+// requeueUndelivered requeues messages that no client has seen, and marks those before reach, which is from overtakenBy, as redelivered.
+func (s *Set) requeueUndelivered(reach runs.Place, back runs.Run, put func(runs.Run)) {
 	if s.format >= format.V3 {
-		if n := back.CountBefore(q.overtakenBy(c)); n > 0 {
+		if n := back.CountBefore(reach); n > 0 {
 			late := back.Take(n)
 			late.Flags |= runs.Redelivered
 			put(late)

@@ -40,6 +40,7 @@ type Set struct {
 	sourceOffset      uint64         // log time of a first TakeOver that found no queues, else 0; see Origin.Source
 	format            format.Version // governs behaviour and snapshots; see Raise
 	lag, skipped      int64          // how far log time is behind the system clock, and ahead of now; see lag.go
+	unacked           int64          // messages, of all queues
 	alarms            alarms
 	meter             meter // counts usage
 	jobs              map[ID][]*Job

@@ -115,6 +115,7 @@ func (s *Set) adopt(q *queue) {
 			q.held += one.Bytes()
 		})
 	}
+	s.unacked += q.unacked
 	if at := q.armed; at != 0 {
 		q.armed = 0
 		s.alarms.set(q, at)

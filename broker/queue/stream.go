@@ -102,7 +102,7 @@ func (s *Set) deliverFromStream(q *queue, c *consumer, r runs.Run) {
 	}
 	for r.Count > 0 {
 		part := r.Take(min(r.Count, ledger.Width))
-		c.unacked.Push(first, part, deliveryTime(s.now))
+		s.hold(c, first, part)
 		first += uint64(part.Count)
 		if r.Due > 0 {
 			r.Due += int64(part.Count)

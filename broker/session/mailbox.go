@@ -23,8 +23,8 @@ type mailbox struct {
 	replies        int // orders that carry a direct reply
 	replyBytes     int // that these carry, apart from bytes
 	events         []group.Event
-	load           int // bytes that the events carry
-	entries        int // that these bytes came from
+	load           int // the weight of the events
+	entries        int // that their records came from
 	taken          int // the same, for the events that the writer has taken
 	publishAnswers int // events that answer a publish
 	owed           int // replies that the writer cannot send yet
@@ -83,7 +83,7 @@ const (
 	copyBelow  = 16 << 10
 )
 
-// mailboxCapMax is the largest capacity, in orders or events, that an empty mailbox retains.
+// mailboxCapMax is the largest capacity, in orders, that an empty mailbox retains.
 const mailboxCapMax = 1 << 14
 
 func (b *mailbox) init() {
@@ -148,6 +148,7 @@ func (b *mailbox) postEvents(events []group.Event) {
 	b.mu.Lock()
 	before := b.load
 	var last *group.Event // with bytes
+	b.events = group.GrowEvents(b.events, len(events))
 	for i := range events {
 		if n := len(b.events); n > 0 && joins(&b.events[n-1], &events[i]) {
 			b.events[n-1].Count += events[i].Count
@@ -172,7 +173,7 @@ func (b *mailbox) postEvents(events []group.Event) {
 
 // hold counts the bytes of an event, and copies them if they would pin one entry too many. last was posted with it, or is nil.
 func (b *mailbox) hold(e, last *group.Event) {
-	b.load += len(e.Data)
+	b.load += e.Weight()
 	if last == nil || last.Group != e.Group || last.Index != e.Index {
 		b.entries++
 	}
@@ -256,15 +257,12 @@ func (b *mailbox) take(orders []order, events []group.Event, owed int) ([]order,
 	if cap(orders) > mailboxCapMax {
 		orders = nil
 	}
-	if cap(events) > mailboxCapMax {
-		events = nil
-	}
 	b.mu.Lock()
 	if b.full() {
 		b.less.Broadcast()
 	}
 	orders, b.orders = b.orders, orders[:0]
-	events, b.events = b.events, events[:0]
+	events, b.events = b.events, group.EmptyEvents(events)
 	b.pool.Add(-b.taken)
 	b.taken = b.load
 	b.bytes, b.load, b.publishAnswers, b.owed = 0, 0, 0, owed

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"reflect"
 	"sync"
 	"testing"
 
@@ -127,5 +128,24 @@ func TestAMailboxPinsFewEntries(t *testing.T) {
 				t.Fatalf("delivery %d pins its entry: %v", i, pins)
 			}
 		}
+	}
+}
+
+// TestShortDeliveriesFillAMailbox: their events take more memory than their records, and it is given up afterwards.
+func TestShortDeliveriesFillAMailbox(t *testing.T) {
+	var b mailbox
+	b.init()
+	size := int(reflect.TypeFor[group.Event]().Size())
+	for b.load < loadMax {
+		b.postEvents([]group.Event{{Effect: queue.Effect{Kind: queue.Deliver, Number: uint64(len(b.events))}, Data: make([]byte, 20)}})
+	}
+	_, events := b.take(nil, nil, 0)
+	for i := range events {
+		if events[i].Number != uint64(i) || i*size > loadMax {
+			t.Fatalf("event %d of %d has the number %d", i, len(events), events[i].Number)
+		}
+	}
+	if _, events = b.take(nil, events, 0); (cap(events)+cap(b.events))*size > 10<<10 {
+		t.Errorf("an idle mailbox has room for %d and %d events", cap(events), cap(b.events))
 	}
 }

@@ -152,7 +152,8 @@ func (w *writer) run() {
 				w.write()
 			}
 		}
-		clear(events)
+		clear(events) // before finish, which may block
+		events = events[:0]
 		w.blocking.lends = true
 		w.finish()
 		w.blocking.lends = false

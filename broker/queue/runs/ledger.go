@@ -24,8 +24,8 @@ type Noted[N any] struct {
 // Chunk is a run in a Ledger, with its numbers.
 type Chunk[N any] = ledger.Chunk[Noted[N]]
 
-// Ledger is a ledger.Ledger of runs that can hold a whole backlog: all of a queue may be unacked, or die at once. Runs beyond the first
-// looseRuns are packed in pages. A page is unpacked for good when one of its messages is settled, since the others usually follow.
+// Ledger is a ledger.Ledger of runs that can hold a whole backlog: all of a queue may be unacked, or die at once. Once it has looseRuns runs,
+// they are packed in pages. A page is unpacked for good when one of its messages is settled, since the others usually follow.
 //
 // The zero value is empty. Members may divide the same runs differently.
 type Ledger[N Note[N]] struct {
@@ -69,14 +69,22 @@ func (l *Ledger[N]) Push(first uint64, r Run, note N) {
 
 // restore appends a chunk that was obtained from Each.
 func (l *Ledger[N]) restore(c Chunk[N]) {
-	if n := l.newest.Chunks(); n >= looseRuns || n >= pageRuns && len(l.pages) > 0 {
-		packChunks(l.newest.Each, func(first uint64, p *packedChunks[N]) {
-			l.pages = append(l.pages, &ledgerPage[N]{first: first, packed: p})
-		})
-		l.newest.Reset()
+	if len(l.pages) > 0 || l.newest.Chunks() >= looseRuns {
+		l.Pack()
 	}
 	l.newest.Restore(c)
 	l.open += bits.OnesCount64(c.Open)
+}
+
+// Pack packs the newest runs if they fill a page, without waiting for looseRuns of them.
+func (l *Ledger[N]) Pack() {
+	if l.newest.Chunks() < pageRuns {
+		return
+	}
+	packChunks(l.newest.Each, func(first uint64, p *packedChunks[N]) {
+		l.pages = append(l.pages, &ledgerPage[N]{first: first, packed: p})
+	})
+	l.newest.Reset()
 }
 
 // First is the lowest open number; ok is false if nothing is open.

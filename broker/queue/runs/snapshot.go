@@ -117,7 +117,7 @@ const inPages = math.MaxInt32
 func (l *Ledger[N]) Code(w *codec.Codec, paged bool, item func(*Noted[N]), note func(*N, *codec.Codec)) {
 	chunks := l.chunks()
 	n := chunks
-	if paged && chunks > looseRuns {
+	if paged && chunks > 2*pageRuns {
 		n = inPages
 	}
 	one := func(c *Chunk[N]) {
