@@ -5,6 +5,8 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -84,15 +86,20 @@ func (r *rolling) confirmed() (sum int) {
 func (r *rolling) replace(binary, name string) {
 	r.t.Helper()
 	for i := range r.nodes {
-		r.nodes[i].stop()
-		r.runs[i] = binary
-		r.begin(i)
-		r.nodes[i].ready()
-		from := r.confirmed()
-		within(r.t, clusterPatience, "publishing goes on", func() bool { return r.confirmed() > from+500 })
-		r.strong()
-		r.t.Logf("node %d runs the %s version; %d messages are confirmed", i+1, name, r.confirmed())
+		r.replaceNode(i, binary, name)
 	}
+}
+
+func (r *rolling) replaceNode(i int, binary, name string) {
+	r.t.Helper()
+	r.nodes[i].stop()
+	r.runs[i] = binary
+	r.begin(i)
+	r.nodes[i].ready()
+	from := r.confirmed()
+	within(r.t, clusterPatience, "publishing goes on", func() bool { return r.confirmed() > from+500 })
+	r.strong()
+	r.t.Logf("node %d runs the %s version; %d messages are confirmed", i+1, name, r.confirmed())
 }
 
 // strong waits until every group has all its members, so that the next node may go.
@@ -102,6 +109,24 @@ func (r *rolling) strong() {
 		status, said := r.api(r.t, 0, "GET", "warren/doctor", nil)
 		return status == 200 && !strings.Contains(fmt.Sprint(field(said, "findings")), "group")
 	})
+}
+
+// judge ends the load, and compares what the queues have delivered with what was confirmed.
+func (r *rolling) judge(after string) {
+	r.t.Helper()
+	close(r.over)
+	r.clients.Wait()
+	var names []string
+	for _, v := range r.victims {
+		names = append(names, v.name)
+	}
+	r.settle(names)
+	sum := victim{}
+	for _, v := range r.victims {
+		v.empty(r.t, r.nodes[0])
+		sum.add(v)
+	}
+	sum.judge(r.t, after)
 }
 
 // format gives the state of the newest format on a node.
@@ -147,19 +172,65 @@ func TestUpgradeOfACluster(t *testing.T) {
 	r.runs[2] = binary
 	r.begin(2)
 	r.nodes[2].ready()
-	close(r.over)
-	r.clients.Wait()
-	var names []string
-	for _, v := range r.victims {
-		names = append(names, v.name)
+	r.judge("nine changes of version")
+}
+
+// TestUpgradeDuringAChangeOfMembers: a fourth node joins, and is given members of the other three under load. Each of those is upgraded as
+// soon as a group has removed it, at times before it has dropped its copy. The moves end, and nothing is lost.
+func TestUpgradeDuringAChangeOfMembers(t *testing.T) {
+	before := releasedBinary(t)
+	runs := map[int]string{0: before, 1: before, 2: before, 3: before}
+	r := &rolling{trio: &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3), runs: runs}, over: make(chan struct{})}
+	r.hold(3)
+	r.start()
+	var founded []int // the lengths of the logs: members have also moved while the cluster was founded
+	for _, p := range r.nodes {
+		founded = append(founded, len(p.stdout.String()))
 	}
-	r.settle(names)
-	sum := victim{}
-	for _, v := range r.victims {
-		v.empty(t, r.nodes[0])
-		sum.add(v)
+	r.addWithoutEtcd()
+	r.load()
+	for range 3 {
+		i := r.nextRemoved(founded)
+		earlier := r.nodes[i]
+		r.replaceNode(i, binary, "newest")
+		within(t, clusterPatience, "the removed member drops its copy", func() bool {
+			return !keepsARemovedCopy(earlier.stdout.String()[founded[i]:] + r.nodes[i].stdout.String())
+		})
 	}
-	sum.judge(t, "nine changes of version")
+	r.flags = []string{} // the fourth has no member of etcd
+	r.replaceNode(3, binary, "newest")
+	within(t, clusterPatience, "the moves end", func() bool {
+		groups, _ := r.does(t, 0, "GET", "warren/groups", nil).([]any)
+		return len(groups) > 0 && !slices.ContainsFunc(groups, func(g any) bool { return field(g, "moving") != false })
+	})
+	r.judge("an upgrade during a change of members")
+}
+
+var leavingLine = regexp.MustCompile(`this node (is no longer a member of|has left) the group group=(\d+)`)
+
+// keepsARemovedCopy reports whether a node's log has a removal from a group whose copy it has not dropped since.
+func keepsARemovedCopy(log string) bool {
+	kept := map[string]bool{}
+	for _, line := range leavingLine.FindAllStringSubmatch(log, -1) {
+		if kept[line[2]] = true; line[1] == "has left" {
+			delete(kept, line[2])
+		}
+	}
+	return len(kept) > 0
+}
+
+// nextRemoved waits for a node of the released version whose log shows a removal after its offset in from.
+func (r *rolling) nextRemoved(from []int) (node int) {
+	r.t.Helper()
+	within(r.t, clusterPatience, "a member is removed", func() bool {
+		for node = range from {
+			if r.runs[node] != binary && leavingLine.MatchString(r.nodes[node].stdout.String()[from[node]:]) {
+				return true
+			}
+		}
+		return false
+	})
+	return node
 }
 
 // TestUpgradeOfABroker: a broker alone goes over to the newest format at its second start with this version. Until then the released
