@@ -84,14 +84,14 @@ func TestSumsOfNodes(t *testing.T) {
 		"name": "own", "messages": 3, "rates": api.Object{"rate": api.Float(1.5), "samples": []stats.Sample{{Value: 5, Time: 20}, {Value: 1, Time: 10}}},
 	}, api.Object{
 		"name": "other", "messages": 4, "more": 1, "rates": api.Object{"rate": api.Float(2), "samples": []any{
-			api.Object{"sample": json.Number("7"), "timestamp": json.Number("20")}, api.Object{"sample": 2, "timestamp": 30},
+			api.Object{"sample": 2, "timestamp": 30}, api.Object{"sample": json.Number("7"), "timestamp": json.Number("20")},
 		}},
 	})
 	said, err := json.Marshal(own)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `{"messages":7,"more":1,"name":"own","rates":{"rate":3.5,"samples":[{"sample":12,"timestamp":20},{"sample":1,"timestamp":10},{"sample":2,"timestamp":30}]}}`
+	want := `{"messages":7,"more":1,"name":"own","rates":{"rate":3.5,"samples":[{"sample":7,"timestamp":30},{"sample":12,"timestamp":20}]}}`
 	if string(said) != want {
 		t.Errorf("%s\nwant %s", said, want)
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/stats"
@@ -58,25 +59,33 @@ func sum(a, b any) any {
 	return int64(x + y)
 }
 
-// joined concatenates two lists. Samples with the same timestamp are added up instead.
+// joined adds up two lists of samples, newest first, and concatenates other lists. Nodes take samples at different moments, so one list may
+// be a step ahead: where a sample is missing, the one before it counts, or the oldest.
 func joined(a, b []any) []any {
-	at := make(map[float64]api.Object, len(a))
-	for _, value := range a {
-		if o, ok := value.(api.Object); ok && o["timestamp"] != nil {
-			ms, _ := api.Number(o["timestamp"])
-			at[ms] = o
-		}
+	if len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, isNoSample) || slices.ContainsFunc(b, isNoSample) {
+		return append(a, b...)
 	}
-	for _, value := range b {
-		o, _ := value.(api.Object)
-		ms, _ := api.Number(o["timestamp"])
-		if same := at[ms]; same != nil && o != nil {
-			same["sample"] = sum(same["sample"], o["sample"])
-			continue
+	if len(b) > len(a) || len(b) == len(a) && timeOf(b[0]) > timeOf(a[0]) {
+		a, b = b, a
+	}
+	for _, value := range a {
+		for len(b) > 1 && timeOf(b[0]) > timeOf(value) {
+			b = b[1:]
 		}
-		a = append(a, value)
+		o := value.(api.Object)
+		o["sample"] = sum(o["sample"], b[0].(api.Object)["sample"])
 	}
 	return a
+}
+
+func isNoSample(value any) bool {
+	o, _ := value.(api.Object)
+	return o["timestamp"] == nil
+}
+
+func timeOf(sample any) float64 {
+	ms, _ := api.Number(sample.(api.Object)["timestamp"])
+	return ms
 }
 
 // plain gives the samples in an object the types that they have in another node's answer, so that the two can be added.
