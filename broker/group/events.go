@@ -8,22 +8,11 @@ import (
 // Messages of different sizes are an event each, so a burst makes a long list. Sessions share the memory of those: if each kept its longest,
 // a thousand consumers would keep hundreds of megabytes.
 
-// eventBytes is about the size of an Event.
-const eventBytes = 128
-
 // eventsKept is the largest capacity that an empty list keeps.
 const eventsKept = 32
 
 // spareEvents[i] holds empty lists with a capacity of 1<<i.
 var spareEvents [bits.UintSize]sync.Pool
-
-// Weight is the memory that a delivery takes while it waits for its session, and 0 for an event without records.
-func (e *Event) Weight() int {
-	if len(e.Data) == 0 {
-		return 0
-	}
-	return eventBytes + len(e.Data)
-}
 
 // GrowEvents makes room for n more events. The list must be nil or stem from GrowEvents; it is handed over.
 func GrowEvents(list []Event, n int) []Event {

@@ -17,7 +17,7 @@ const remoteMost = 8 << 20
 type parcel struct {
 	to     queue.SessionKey
 	events []Event
-	bytes  int  // the weight of the events
+	bytes  int  // that the events carry
 	mixed  bool // not all of them are deliveries
 	asked  bool // room has been queried in this round
 	room   bool
@@ -32,7 +32,7 @@ func (o *outgoing) add(e Event) {
 		o.last = o.parcel(e.To)
 	}
 	o.last.events = append(GrowEvents(o.last.events, 1), e)
-	o.last.bytes += e.Weight()
+	o.last.bytes += len(e.Data)
 	if o.last.remote {
 		o.remote += len(e.Data)
 	}

@@ -106,3 +106,36 @@ func TestManyShortLedgersArePacked(t *testing.T) {
 		t.Errorf("%d messages count as unacked without a consumer", w.set.unacked)
 	}
 }
+
+// TestManyShortBacklogsArePacked, also on a member that has read a snapshot on the way.
+func TestManyShortBacklogsArePacked(t *testing.T) {
+	const queues, rounds, burst, bytesEach = 500, 10, 25, 8 << 10
+	fill := func(restart bool) *Set {
+		w := newBench()
+		w.commands(t, &Raise{Format: format.V3})
+		for id := range ID(queues) {
+			w.commands(t, declare(id+1, nil))
+		}
+		for range rounds {
+			for id := range ID(queues) {
+				w.apply(t, w.batch(SessionKey{1, 2}, burstOf(burst, true, id+1)))
+				w.commands(t, &Get{Queue: id + 1, Consumer: 1, NoAck: true})
+			}
+			if restart {
+				w.set = restored(t, snapshot(t, w.set), func(uint64, int64) {})
+			}
+		}
+		return w.set
+	}
+	var snapshots [2][]byte
+	for i, restart := range []bool{false, true} {
+		before, set := heapBytes(), fill(restart)
+		if heap := heapBytes() - before; heap > queues*bytesEach {
+			t.Errorf("restart %v: %d bytes a queue", restart, heap/queues)
+		}
+		snapshots[i] = snapshot(t, set)
+	}
+	if !bytes.Equal(snapshots[0], snapshots[1]) {
+		t.Error("the members write different snapshots")
+	}
+}

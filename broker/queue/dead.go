@@ -65,6 +65,7 @@ func (s *Set) addToOutbox(q *queue, r runs.Run, d departure) {
 		s.emit(Effect{Kind: DeadLetters, Queue: q.id})
 	}
 	q.outboxBytes += r.Bytes()
+	q.outbox.Pack(s.tight())
 	q.outbox.Push(q.outboxNext, r, d)
 	q.outboxNext += uint64(r.Count)
 }

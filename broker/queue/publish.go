@@ -194,7 +194,7 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 		s.deadLetter(q, r, ExpiredTTL)
 		return
 	}
-	q.add(r)
+	s.add(q, r)
 }
 
 // dropsNewMessages reports whether a classic queue with a length limit drops new messages: its TTL is zero, and messages from before the

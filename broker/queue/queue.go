@@ -115,11 +115,16 @@ func (q *queue) lane(h *message.Head) uint8 {
 	return min(priority, uint8(len(q.lanes.List)-1))
 }
 
+// tightQueues is the count of a group's queues from which each keeps few runs unpacked.
+const tightQueues = 128
+
+func (s *Set) tight() bool { return len(s.queues) >= tightQueues }
+
 // add makes r ready, after all other messages of its priority.
-func (q *queue) add(r runs.Run) {
+func (s *Set) add(q *queue, r runs.Run) {
 	q.ready += int64(r.Count)
 	q.bytes += r.Bytes()
-	q.lanes.Push(r)
+	q.lanes.Push(r, s.tight() && s.format >= format.V3) // snapshots show how lanes are divided
 }
 
 // putBack makes r ready again: at its old position or, in a quorum queue, after the messages returned earlier.

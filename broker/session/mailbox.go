@@ -23,8 +23,9 @@ type mailbox struct {
 	replies        int // orders that carry a direct reply
 	replyBytes     int // that these carry, apart from bytes
 	events         []group.Event
-	load           int // the weight of the events
-	entries        int // that their records came from
+	carried        int // bytes that the events carry
+	entries        int // that these bytes came from
+	load           int // what they take of the pool: these bytes, and eventBytes each
 	taken          int // the same, for the events that the writer has taken
 	publishAnswers int // events that answer a publish
 	owed           int // replies that the writer cannot send yet
@@ -76,6 +77,9 @@ const owedMax = 1 << 13
 // loadMax is how many bytes the pending events may carry before groups withhold deliveries. A consumer that does not read is sent the rest
 // later, from the log.
 const loadMax = 1 << 20
+
+// eventBytes is about the size of an event itself, which is more than that of a short message.
+const eventBytes = 128
 
 // An event's bytes pin their whole entry in memory. Behind those of many entries, an event is likely to wait too, so short bytes are copied.
 const (
@@ -173,7 +177,8 @@ func (b *mailbox) postEvents(events []group.Event) {
 
 // hold counts the bytes of an event, and copies them if they would pin one entry too many. last was posted with it, or is nil.
 func (b *mailbox) hold(e, last *group.Event) {
-	b.load += e.Weight()
+	b.carried += len(e.Data)
+	b.load += len(e.Data) + eventBytes
 	if last == nil || last.Group != e.Group || last.Index != e.Index {
 		b.entries++
 	}
@@ -186,7 +191,7 @@ func (b *mailbox) hold(e, last *group.Event) {
 func (b *mailbox) room(s waitingGroup) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.load < loadMax && b.load+b.taken <= b.pool.Left() || b.load+b.taken == 0 || b.closed {
+	if b.carried < loadMax && b.load+b.taken <= b.pool.Left() || b.load+b.taken == 0 || b.closed {
 		return true
 	}
 	if !slices.Contains(b.sleepers, s) {
@@ -266,7 +271,7 @@ func (b *mailbox) take(orders []order, events []group.Event, owed int) ([]order,
 	b.pool.Add(-b.taken)
 	b.taken = b.load
 	b.bytes, b.load, b.publishAnswers, b.owed = 0, 0, 0, owed
-	b.entries, b.replies, b.replyBytes = 0, 0, 0
+	b.carried, b.entries, b.replies, b.replyBytes = 0, 0, 0, 0
 	sleepers := b.sleepers
 	b.sleepers = nil
 	b.mu.Unlock()

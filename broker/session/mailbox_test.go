@@ -131,8 +131,8 @@ func TestAMailboxPinsFewEntries(t *testing.T) {
 	}
 }
 
-// TestShortDeliveriesFillAMailbox: their events take more memory than their records, and it is given up afterwards.
-func TestShortDeliveriesFillAMailbox(t *testing.T) {
+// TestShortDeliveriesCountWithTheirEvents: the events take more memory than their records, and it is given up afterwards.
+func TestShortDeliveriesCountWithTheirEvents(t *testing.T) {
 	var b mailbox
 	b.init()
 	size := int(reflect.TypeFor[group.Event]().Size())

@@ -31,35 +31,49 @@ const (
 	laneHead = 128 // runs kept decoded at the front
 	laneTail = 128 // runs that make a block
 	runsKept = 32  // the capacity, in runs, that an empty lane keeps
+	// shortBlocks is how many blocks of a tight lane have only runsKept runs. Beyond these, full blocks save more than their tail costs.
+	shortBlocks = 128
 )
 
 // push appends r, and merges it into the last run if it continues that run.
-func (l *Lane) push(r Run) {
+func (l *Lane) push(r Run) { l.pushWithin(r, laneHead, laneTail) }
+
+// pushTight is push that keeps few runs decoded.
+func (l *Lane) pushTight(r Run) {
+	if len(l.blocks) >= shortBlocks {
+		l.push(r)
+		return
+	}
+	l.pushWithin(r, runsKept, runsKept)
+}
+
+// pushWithin is push with these limits for the runs in head and tail.
+func (l *Lane) pushWithin(r Run, head, tail int) {
 	l.Count += int64(r.Count)
 	l.Bytes += r.Bytes()
 	if len(l.blocks) == 0 && len(l.tail) == 0 {
-		l.pushHead(r)
+		l.pushHead(r, head)
 		return
 	}
 	if n := len(l.tail); n > 0 && l.tail[n-1].join(&r) {
 		return
 	}
-	if len(l.tail) >= laneTail {
+	if len(l.tail) >= tail {
 		l.blocks = append(l.blocks, pack(l.tail))
 		l.tail = l.tail[:0]
 	}
 	l.tail = extended(l.tail, r)
 }
 
-func (l *Lane) pushHead(r Run) {
+func (l *Lane) pushHead(r Run, most int) {
 	if n := len(l.head); n > l.at && l.head[n-1].join(&r) {
 		return
 	}
-	if len(l.head) == cap(l.head) && l.at > len(l.head)/2 {
+	if len(l.head) == cap(l.head) && (l.at > len(l.head)/2 || len(l.head) == runsKept && most == runsKept) {
 		l.head = append(l.head[:0], l.head[l.at:]...)
 		l.at = 0
 	}
-	if len(l.head)-l.at >= laneHead {
+	if len(l.head)-l.at >= most {
 		l.tail = extended(l.tail, r)
 		return
 	}

@@ -81,7 +81,11 @@ func TestLaneAgainstAList(t *testing.T) {
 			for range g.rng.IntN(200) {
 				r := g.next()
 				list = append(list, singles([]Run{r})...)
-				l.push(r)
+				if (seed+uint64(step)/20)%2 == 0 {
+					l.push(r)
+				} else {
+					l.pushTight(r)
+				}
 			}
 			take := g.rng.IntN(1 + 2*len(list)/(step%3+1))
 			for take > 0 && len(list) > 0 {

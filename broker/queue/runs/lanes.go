@@ -19,10 +19,14 @@ func (l *Lanes) Lane(priority int) *Lane {
 	return l.List[priority]
 }
 
-// Push appends r to the lane of its priority.
-func (l *Lanes) Push(r Run) {
+// Push appends r to the lane of its priority. If tight, it packs sooner: that costs bursts some time, and saves up to 14 KiB.
+func (l *Lanes) Push(r Run, tight bool) {
 	p := r.Priority
-	l.Lane(int(p)).push(r)
+	if lane := l.Lane(int(p)); tight {
+		lane.pushTight(r)
+	} else {
+		lane.push(r)
+	}
 	l.filled[p>>6] |= 1 << (p & 63)
 }
 

@@ -24,8 +24,8 @@ type Noted[N any] struct {
 // Chunk is a run in a Ledger, with its numbers.
 type Chunk[N any] = ledger.Chunk[Noted[N]]
 
-// Ledger is a ledger.Ledger of runs that can hold a whole backlog: all of a queue may be unacked, or die at once. Once it has looseRuns runs,
-// they are packed in pages. A page is unpacked for good when one of its messages is settled, since the others usually follow.
+// Ledger is a ledger.Ledger of runs that can hold a whole backlog: all of a queue may be unacked, or die at once. Pack moves the newest runs
+// into packed pages. A page is unpacked for good when one of its messages is settled, since the others usually follow.
 //
 // The zero value is empty. Members may divide the same runs differently.
 type Ledger[N Note[N]] struct {
@@ -40,9 +40,6 @@ type ledgerPage[N Note[N]] struct {
 	packed *packedChunks[N]
 	loose  ledger.Ledger[Noted[N]] // if packed is nil
 }
-
-// looseRuns is how many runs a Ledger holds before it packs any: more than the usual prefetch counts.
-const looseRuns = 1024
 
 // Len is the count of open numbers.
 func (l *Ledger[N]) Len() int { return l.open }
@@ -62,29 +59,31 @@ func (l *Ledger[N]) chunks() int {
 func (l *Ledger[N]) Push(first uint64, r Run, note N) {
 	for r.Count > 0 {
 		part := r.Take(min(r.Count, ledger.Width))
-		l.restore(Chunk[N]{First: first, Open: ledger.Mask(int(part.Count)), Item: Noted[N]{part, note}})
+		l.newest.Push(first, int(part.Count), Noted[N]{part, note})
+		l.open += int(part.Count)
 		first += uint64(part.Count)
 	}
 }
 
 // restore appends a chunk that was obtained from Each.
 func (l *Ledger[N]) restore(c Chunk[N]) {
-	if len(l.pages) > 0 || l.newest.Chunks() >= looseRuns {
-		l.Pack()
-	}
+	l.Pack(false)
 	l.newest.Restore(c)
 	l.open += bits.OnesCount64(c.Open)
 }
 
-// Pack packs the newest runs if they fill a page, without waiting for looseRuns of them.
-func (l *Ledger[N]) Pack() {
-	if l.newest.Chunks() < pageRuns {
+// Pack packs the newest runs if they fill a page or, if tight, a short one.
+func (l *Ledger[N]) Pack(tight bool) {
+	n := l.newest.Chunks()
+	if n < runsKept || n < pageRuns && !tight {
 		return
 	}
 	packChunks(l.newest.Each, func(first uint64, p *packedChunks[N]) {
 		l.pages = append(l.pages, &ledgerPage[N]{first: first, packed: p})
 	})
-	l.newest.Reset()
+	if l.newest.Reset(); n > 2*pageRuns {
+		l.newest.Shrink()
+	}
 }
 
 // First is the lowest open number; ok is false if nothing is open.

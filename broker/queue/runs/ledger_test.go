@@ -69,6 +69,9 @@ func (l *ledgers) anyNumber() uint64 {
 func (l *ledgers) push() {
 	r, note := l.next(), stamp(l.number/50)
 	l.number += pickOne[uint64](l.rng, 0, 0, 0, 3)
+	if l.rng.IntN(100) == 0 {
+		l.kept.Pack(l.rng.IntN(2) == 0)
+	}
 	l.kept.Push(l.number, r, note)
 	l.restored.Push(l.number, r, note)
 	for r.Count > 0 {

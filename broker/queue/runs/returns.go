@@ -21,6 +21,9 @@ type returnsPage struct {
 	packed block
 }
 
+// looseRuns is how many runs are not worth packing.
+const looseRuns = 1024
+
 // putsPerPage: a long list is packed after this many insertions for each page. Insertions that unpack page after page then take a bounded time each.
 const putsPerPage = 4
 
