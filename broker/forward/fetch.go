@@ -20,6 +20,10 @@ const (
 	loadPatience = time.Second
 )
 
+// Queues that were filled side by side share their entries. From this many requests in line, each reads only its first letter from the disk,
+// and then what is in memory. The outboxes thus pass through the log together, and an entry is not read again for each.
+const manyRequests = 8
+
 // load is what all outboxes have in flight.
 type load struct {
 	bytes   int
@@ -125,7 +129,9 @@ func (f *Forwarder) askGroup() {
 		var list []batch
 		over := f.group.ReadRound()
 		for i := 0; i < len(first) && left > 0 && (i == 0 || !over()); i++ {
-			b := f.collect(s, &first[i], min(first[i].most, left/2), over)
+			together := len(first) >= manyRequests && first[i].again == nil // each turn of a retry copies all its numbers
+			ends := func(next oplog.Span) bool { return over() || together && !f.group.Near(next) }
+			b := f.collect(s, &first[i], min(first[i].most, left/2), ends)
 			list, left = append(list, b), left-b.bytes
 		}
 		f.updateInbox(func() { f.letters = list })
@@ -157,9 +163,9 @@ func (f *Forwarder) sendAll(list []batch) {
 	f.line, f.asking = f.line[len(list):], false
 }
 
-// collect reads the requested letters and their bytes from the machine, until their size exceeds most or the round is over. It runs on the
+// collect reads the requested letters and their bytes from the machine, until their size exceeds most or their turn ends. It runs on the
 // group's goroutine.
-func (f *Forwarder) collect(s *queue.Set, r *request, most int, over func() bool) batch {
+func (f *Forwarder) collect(s *queue.Set, r *request, most int, ends func(next oplog.Span) bool) batch {
 	b := batch{again: r.again}
 	b.from, _ = s.Origin(r.queue)
 	b.from.ID = r.queue
@@ -171,11 +177,12 @@ func (f *Forwarder) collect(s *queue.Set, r *request, most int, over func() bool
 			if r.again != nil && !r.again[d.Number] {
 				continue
 			}
-			if len(b.letters) == fetchMax || b.bytes > most || len(b.letters) > 0 && over() {
+			at := oplog.Span{Index: d.Index, Offset: d.Offset, Length: d.Stride - runs.RecordGap}
+			if len(b.letters) == fetchMax || b.bytes > most || len(b.letters) > 0 && ends(at) {
 				b.more = true
 				return false
 			}
-			data, err := f.group.Read(oplog.Span{Index: d.Index, Offset: d.Offset, Length: d.Stride - runs.RecordGap})
+			data, err := f.group.Read(at)
 			if err != nil {
 				f.env.Logger.Error().Err(err).Uint64("entry", d.Index).Str("queue", b.from.Name).Msg("a dead letter cannot be read")
 				if !errors.Is(err, oplog.ErrDamaged) || !group.Serves(f.group.Damage()) {

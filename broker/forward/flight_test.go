@@ -298,3 +298,47 @@ func TestLettersKeepTheirOrderWhileTheCatalogMayBeStale(t *testing.T) {
 		})
 	}
 }
+
+// coldLog is a log that has only the entry in memory that was read last.
+type coldLog struct {
+	faultyLog
+	cached uint64
+	reads  int // from the disk
+}
+
+func (l *coldLog) Open(id uint64, members []uint64, m oplog.Machine) (oplog.Log, error) {
+	_, err := l.faultyLog.Open(id, members, m)
+	return l, err
+}
+
+func (l *coldLog) Near(s oplog.Span) ([]byte, bool) {
+	if s.Index != l.cached {
+		return nil, false
+	}
+	return l.Log.Near(s)
+}
+
+func (l *coldLog) Read(s oplog.Span) ([]byte, error) {
+	if s.Index != l.cached {
+		l.cached = s.Index
+		l.reads++
+	}
+	return l.Log.Read(s)
+}
+
+// TestManyOutboxesShareTheirReads, as when a policy sets a TTL on queues that were filled side by side.
+func TestManyOutboxesShareTheirReads(t *testing.T) {
+	log, to := &coldLog{}, &narrow{share: dispatch.Window, limit: math.MaxInt}
+	f, ids := outboxesOn(t, log, to, 20)
+	for len(to.arrived) < len(ids)*letters {
+		f.goOn()
+		for _, id := range ids {
+			for _, number := range slices.Collect(maps.Keys(f.queues[id].flight)) {
+				f.confirmed(id, 1, number)
+			}
+		}
+	}
+	if log.reads > letters {
+		t.Errorf("%d reads from the disk for at most %d entries", log.reads, letters)
+	}
+}

@@ -298,7 +298,9 @@ func (f *Forwarder) answered(e *group.Event) {
 	if e.Kind == queue.DontWait {
 		f.removeAllFromLoad(o)
 	}
-	f.count(o, e, false)
+	if f.count(o, e, false); len(o.flight) == 0 && len(f.queues) >= manyRequests {
+		o.flight = map[uint64]letter{} // a map keeps the memory of its largest size
+	}
 	f.fetch(id)
 }
 

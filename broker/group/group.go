@@ -192,6 +192,12 @@ func (g *Group) whenCurrent(f func(s *queue.Set)) {
 // Read returns live bytes of the log. Only on the goroutine that owns the machine.
 func (g *Group) Read(s oplog.Span) ([]byte, error) { return g.log.Read(s) }
 
+// Near reports whether Read would not go to the disk. Only on the goroutine that owns the machine.
+func (g *Group) Near(s oplog.Span) bool {
+	_, near := g.log.Near(s)
+	return near
+}
+
 // Leading reports whether effects are performed here. Only on the goroutine that owns the machine.
 func (g *Group) Leading() bool { return g.leading }
 
