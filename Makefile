@@ -171,7 +171,7 @@ bench-peers: build
 bench-disk:
 	$(GO) test -run 'TestConfirmsAndTheDisk' -v -count=1 -timeout 60m ./cmd/warren -args -confirms 20000
 
-## bench-memory: 10 million messages in 1,000 queues, published and consumed with a budget of 256 MiB
+## bench-memory: 10 million messages in 1,000 queues, and 5 million of mixed sizes in one, with a budget of 256 MiB
 bench-memory:
 	$(GO) test -run 'TestABudgetHolds' -v -count=1 -timeout 60m ./cmd/warren -args -backlog 10000 -spread 1000
 
