@@ -27,7 +27,7 @@ const looseRuns = 1024
 // putsPerPage: a long list is packed after this many insertions for each page. Insertions that unpack page after page then take a bounded time each.
 const putsPerPage = 4
 
-// pageRuns is the length at which a page is split, and so the most runs that a change moves.
+// pageRuns is the length at which a page is split, and so the most runs that a change moves. Snapshots of a Ledger depend on it.
 const pageRuns = 128
 
 // Front is the next run, nil if there is none.
