@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -137,15 +138,13 @@ func TestANodeThatCannotKnowRefuses(t *testing.T) {
 func TestTheNextChangeHasItsTurn(t *testing.T) {
 	node := &silent{Memory: meta.NewMemory(nil, 0), spreads: make(chan struct{}), over: make(chan struct{})}
 	w := &world{t: t, memory: node.Memory, Editor: openBeside(t, node)}
-	const changes = 3
+	const changes = 4
 	made := make(chan error, changes)
-	for _, name := range []string{"a", "b", "c"} {
+	for i, name := range []string{"a", "a", "a", "b"} { // a new vhost goes in a batch, a change of it alone
 		go func() {
-			_, err := w.PutVHost(ctx, name, nil)
+			_, err := w.PutVHost(ctx, name, func(v *VHostRecord) { v.Description = strconv.Itoa(i) })
 			made <- err
 		}()
-	}
-	for range changes {
 		<-node.spreads
 	}
 	if len(made) > 0 {
