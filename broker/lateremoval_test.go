@@ -45,6 +45,7 @@ func TestAConsumerSavesAQueueWhoseRemovalWaits(t *testing.T) {
 				q := s.brokers[2].editor.Catalog().VHost("/").Queue("e")
 				leader := s.brokers[s.logs[q.Group-1].leads()-1]
 				release := hold(s, leader)
+				leader.askQueue(t.Context(), q) // orders what hold has changed before all that the group does later
 				for !leader.RemovesLate() {
 					time.Sleep(lateEvery / 4)
 				}
