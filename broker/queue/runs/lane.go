@@ -27,6 +27,7 @@ type block struct {
 	first, last uint64 // lowest and highest entry index
 }
 
+// The bytes of snapshots depend on all of these, so other values need a new format.
 const (
 	laneHead = 128 // runs kept decoded at the front
 	laneTail = 128 // runs that make a block

@@ -21,7 +21,7 @@ type returnsPage struct {
 	packed block
 }
 
-// looseRuns is how many runs are not worth packing.
+// looseRuns is how many runs are not worth packing. Wheel.CatchUp depends on it, so another value needs a new format.
 const looseRuns = 1024
 
 // putsPerPage: a long list is packed after this many insertions for each page. Insertions that unpack page after page then take a bounded time each.
