@@ -158,6 +158,9 @@ linters:
         store-scratch:
           {list-mode: lax, files: ["**/store/scratch/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store/scratch$]}
+        store-values:
+          {list-mode: lax, files: ["**/store/values/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/store/values$]}
         store-pemfile:
           {list-mode: lax, files: ["**/store/pemfile/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store/pemfile$]}
@@ -171,7 +174,7 @@ linters:
         store:
           {list-mode: lax, files: ["**/store/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/keys$,
-             github.com/warrenmq/warren/store/scratch$]}
+             github.com/warrenmq/warren/store/scratch$, github.com/warrenmq/warren/store/values$]}
         store-entries:
           {list-mode: lax, files: ["**/store/entries/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/entries$, github.com/warrenmq/warren/store/keys$,

@@ -26,8 +26,8 @@ func TestSetAside(t *testing.T) {
 	s, err := Open(dir, fatal)
 	must(err)
 	written := make(chan struct{})
-	b := s.DB.NewBatch()
-	must(b.Set([]byte("key"), []byte("value"), nil))
+	b := s.NewBatch()
+	b.Set([]byte("key"), []byte("value"))
 	s.Commit(b, func() { close(written) })
 	<-written
 	must(s.Close())

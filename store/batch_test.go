@@ -22,14 +22,13 @@ func TestValuesOutliveTheMemoryOfTheirBatch(t *testing.T) {
 	must(t, err)
 	written := map[string][]byte{}
 	for round := range 40 {
-		b := s.DB.NewBatch()
+		b := s.NewBatch()
 		for i := range 1 + random.IntN(3) {
 			key, size := fmt.Sprint("x", round, "/", i), []int{10, lendFrom, 100 << 10, memTable / 2}[random.IntN(4)]
 			written[key] = bytes.Repeat([]byte{byte(len(written) + 1)}, size)
-			Reserve(b, size+64)
-			must(t, b.Set([]byte(key), written[key], nil))
+			b.Set([]byte(key), written[key])
 		}
-		size := cap(b.Repr())
+		size := cap(b.writes.Repr())
 		if round%2 == 0 {
 			s.CommitLazily(b)
 		} else {
@@ -58,9 +57,9 @@ func TestAnIdleStoreReleasesLargeBatches(t *testing.T) {
 	must(t, err)
 	defer func() { must(t, s.Close()) }()
 	for range 4 {
-		b := s.DB.NewBatch()
-		must(t, b.Set([]byte("x"), make([]byte, 2*memTable), nil))
-		memory := weak.Make(&b.Repr()[0])
+		b := s.NewBatch()
+		b.Set([]byte("x"), make([]byte, 2*memTable))
+		memory := weak.Make(&b.writes.Repr()[0])
 		s.CommitAndWait(b)
 		until(t, "the batch is released", func() bool {
 			s.FreeMemory()

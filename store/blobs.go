@@ -46,8 +46,12 @@ func (b *blobs) findMissing(fs vfs.FS, dir string, known manifestState) error {
 	return nil
 }
 
-// reportMissing reports the missing files without waiting for a read. A follower reads no messages, and would count as a good copy.
-func (d *disk) reportMissing() {
+// reportMissing reports the missing files, and the damage found in the value log, without waiting for a read. A follower reads no messages,
+// and would count as a good copy.
+func (d *disk) reportMissing(damage []error) {
+	for _, err := range damage {
+		d.blobs.onDamage(err)
+	}
 	for _, name := range d.blobs.missing {
 		_ = d.blobs.damage(d.PathJoin(d.dir, name), "it is missing")
 	}

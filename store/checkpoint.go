@@ -66,7 +66,12 @@ func (s *Store) copyTo(dir string, further []string) error {
 	if err := s.checkIdleLog(); err != nil {
 		return err
 	}
-	if err := s.DB.Checkpoint(dir, pebble.WithFlushedWAL()); err != nil {
+	var err error
+	unpin := s.pinValues(func() { err = s.DB.Checkpoint(dir, pebble.WithFlushedWAL()) })
+	if err == nil {
+		err = s.values.CopyTo(dir, s.disk.shares.Load())
+	}
+	if unpin(); err != nil {
 		return err
 	}
 	fs := s.disk.FS

@@ -8,6 +8,8 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/warrenmq/warren/store/values"
 )
 
 // ErrDamaged is returned, wrapped, for stored bytes that differ from what was written. The text names the file and the position.
@@ -19,7 +21,7 @@ func Explain(err error) error {
 	if err == nil || errors.Is(err, ErrDamaged) {
 		return err
 	}
-	if errors.Is(err, syscall.EIO) {
+	if errors.Is(err, syscall.EIO) || errors.Is(err, values.ErrUnreadable) {
 		return fmt.Errorf("%w: %s", ErrDamaged, oneLine(err))
 	}
 	if !pebble.IsCorruptionError(err) {

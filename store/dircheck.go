@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 
 	"github.com/warrenmq/warren/store/keys"
+	"github.com/warrenmq/warren/store/values"
 )
 
 // ErrForeign is returned, wrapped, for a directory with the data of another program.
@@ -148,11 +149,11 @@ const recoveryAdvice = "put it back, or start with a backup; to begin with nothi
 
 func markerName(marker, value string) string { return markerPrefix + marker + ".000001." + value }
 
-// firstDataFile returns the name of a table or blob file; "" if there is none.
+// firstDataFile returns the name of a table, a blob file or a file of the value log; "" if there is none.
 func firstDataFile(names []string) string {
 	for _, name := range names {
-		for _, ending := range []string{".sst", ".blob"} {
-			if strings.HasSuffix(name, ending) {
+		for _, ending := range []string{".sst", blobEnding} {
+			if strings.HasSuffix(name, ending) || values.Name.MatchString(name) {
 				return name
 			}
 		}

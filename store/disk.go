@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/store/values"
 )
 
 // disk is the file system as Pebble sees it. It adds the behaviour in blobs.go, blobrewrite.go, badblocks.go, retry.go, logfile.go and
@@ -34,6 +36,8 @@ type disk struct {
 	rewrites blobRewrites
 	bad      badBlocks
 	retries  retries
+	values   *values.Log
+	syncTime syncTime
 	log      atomic.Pointer[logFile] // the newest
 	shares   atomic.Bool             // files may be linked: see Store.KeepCopy
 	closing  atomic.Bool             // aborts copies in progress: see Store.Checkpoint
@@ -100,13 +104,18 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 
 // forWriting wraps a file that is written from its beginning.
 func (d *disk) forWriting(name string, category vfs.DiskWriteCategory, f vfs.File, err error) (vfs.File, error) {
-	if err != nil || category != logCategory {
+	if err != nil || category != logCategory && category != values.Category {
 		return d.watch(f, err)
 	}
-	log := newLogFile(f, name, d.now())
+	var place openedPath
 	if d.lock.path != "" {
-		log.place, _ = identifyPath(name) // a missing file is later detected as lost
+		place, _ = identifyPath(name) // a missing file is later detected as lost
 	}
+	if category == values.Category {
+		return d.watch(&placedFile{File: f, place: place}, nil)
+	}
+	log := newLogFile(f, name, d)
+	log.place = place
 	d.log.Store(log)
 	return d.watch(log, nil)
 }

@@ -61,19 +61,14 @@ func (s *Store) Raise(to format.Version) error {
 	if to <= s.Format() {
 		return nil
 	}
-	if err := s.put(keys.FormatVersion, binary.LittleEndian.AppendUint32(nil, uint32(to))); err != nil {
-		return err
-	}
+	s.put(keys.FormatVersion, binary.LittleEndian.AppendUint32(nil, uint32(to)))
 	s.format.Store(uint32(to))
 	return nil
 }
 
 // put writes a value. It is on the disk when put returns.
-func (s *Store) put(key, value []byte) error {
-	b := s.DB.NewBatch()
-	if err := b.Set(key, value, nil); err != nil {
-		return Explain(err)
-	}
+func (s *Store) put(key, value []byte) {
+	b := s.NewBatch()
+	b.Set(key, value)
 	s.CommitAndWait(b)
-	return nil
 }

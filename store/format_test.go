@@ -17,7 +17,7 @@ func TestADirectoryIsRaisedForGood(t *testing.T) {
 	if s.Format() != format.Newest {
 		t.Errorf("an empty directory begins with format %d", s.Format())
 	}
-	must(t, s.put(keys.FormatVersion, binary.LittleEndian.AppendUint32(nil, uint32(format.V2))))
+	s.put(keys.FormatVersion, binary.LittleEndian.AppendUint32(nil, uint32(format.V2)))
 	must(t, s.Close())
 	s = openAt(t, fs)
 	if s.Format() != format.V2 {

@@ -94,16 +94,12 @@ func inPebble(b *testing.B, message func(uint64) []byte) turn {
 	b.Cleanup(func() { s.Close() })
 	synced := make(chan struct{})
 	return func(first, end, oldest uint64) {
-		batch := s.DB.NewBatch()
+		batch := s.NewBatch()
 		for n := first; n < end; n++ {
-			if err := batch.Set(numbered(n), message(n), nil); err != nil {
-				b.Fatal(err)
-			}
+			batch.Set(numbered(n), message(n))
 		}
 		if oldest > 0 {
-			if err := batch.DeleteRange(numbered(oldest-min(oldest, end-first)), numbered(oldest), nil); err != nil {
-				b.Fatal(err)
-			}
+			batch.DeleteRange(numbered(oldest-min(oldest, end-first)), numbered(oldest))
 		}
 		s.Commit(batch, func() { synced <- struct{}{} })
 		<-synced

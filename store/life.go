@@ -68,9 +68,7 @@ func (s *Store) RaiseMark() (raised bool, err error) {
 
 func (s *Store) putMark(number uint64) error {
 	commits := s.commits.Load() + 1 // including this one
-	if err := s.put(keys.Life, binary.LittleEndian.AppendUint64(nil, number)); err != nil {
-		return err
-	}
+	s.put(keys.Life, binary.LittleEndian.AppendUint64(nil, number))
 	s.lives.mark, s.lives.commits = number, commits
 	return nil
 }
@@ -78,7 +76,8 @@ func (s *Store) putMark(number uint64) error {
 // Served records that the owner has served in this life, and the newest format that its program knows.
 func (s *Store) Served() error {
 	value := binary.LittleEndian.AppendUint64(nil, s.lives.now)
-	return s.put(keys.Tried, binary.LittleEndian.AppendUint32(value, uint32(format.Newest)))
+	s.put(keys.Tried, binary.LittleEndian.AppendUint32(value, uint32(format.Newest)))
+	return nil
 }
 
 // Tried reports whether the owner served in the previous life, with a program that also knew the newest format.

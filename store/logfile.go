@@ -28,12 +28,14 @@ const (
 // Direct I/O writes whole blocks. The last one is padded with zeros, which Pebble reads as the end of the log, and is rewritten by the next
 // flush. If the file system has no direct I/O, the same bytes go through the page cache.
 //
-// owner: Pebble's log writer, except for name, place, began, end and lost
+// owner: Pebble's log writer, except for name, place, began, before, end and lost
 type logFile struct {
 	vfs.File
+	disk   *disk
 	name   string
 	place  openedPath
 	began  time.Time
+	before int64        // bytes that the value log had got by then
 	end    atomic.Int64 // the file has all bytes of the log up to here
 	lost   atomic.Bool  // the file was removed or truncated from outside
 	memory []byte       // backs buffer; borrowed
@@ -42,9 +44,12 @@ type logFile struct {
 	direct bool
 }
 
-func newLogFile(f vfs.File, name string, began time.Time) *logFile {
+func newLogFile(f vfs.File, name string, d *disk) *logFile {
 	memory := scratch.Get(logBuffer + logBlock)
-	return &logFile{File: f, name: name, began: began, memory: memory, buffer: aligned(memory, logBuffer), direct: setDirect(f.Fd(), true)}
+	return &logFile{
+		File: f, disk: d, name: name, began: d.now(), before: d.values.Appended(),
+		memory: memory, buffer: aligned(memory, logBuffer), direct: setDirect(f.Fd(), true),
+	}
 }
 
 // aligned returns an empty slice of memory with capacity size, at an address that is a multiple of logBlock.
@@ -68,12 +73,15 @@ func (f *logFile) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// flush writes the buffered bytes, and keeps the last, partial block in the buffer.
+// flush writes the buffered bytes, and keeps the last, partial block in the buffer. The values that they refer to go to the disk first.
 func (f *logFile) flush() error {
 	length := len(f.buffer)
 	end := f.offset + int64(length)
 	if end == f.end.Load() {
 		return nil
+	}
+	if err := f.disk.values.Sync(); err != nil {
+		return err
 	}
 	blocks := f.buffer[:(length+logBlock-1)/logBlock*logBlock]
 	clear(blocks[length:])
@@ -119,7 +127,10 @@ func (f *logFile) flushThen(sync func() error) error {
 	if err := f.flush(); err != nil {
 		return err
 	}
-	return sync()
+	began := f.disk.now()
+	err := sync()
+	f.disk.syncTime.note(f.disk.now().Sub(began))
+	return err
 }
 
 // soFar limits a reader that copies the growing log to the log's current end. Beyond it are zeros or stale bytes, possibly followed by

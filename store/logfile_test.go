@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/store/values"
 )
 
 // TestASyncedLogHasAllItsBytes, and nothing but zeros behind them, however writes and syncs fall on blocks. It uses the machine's disk.
@@ -21,7 +23,7 @@ func TestASyncedLogHasAllItsBytes(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "000001.log")
 			file, err := vfs.Default.Create(path, logCategory)
 			must(t, err)
-			log := newLogFile(file, path, time.Time{})
+			log := newLogFile(file, path, &disk{now: time.Now, values: &values.Log{}})
 			if misalign {
 				log.buffer = aligned(log.memory, logBuffer+1)[1:1]
 			}

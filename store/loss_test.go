@@ -110,8 +110,8 @@ func lookAt(t *testing.T, fs *vfs.MemFS) {
 		t.Errorf("%d values are lost, and verify finds %v", lost, found.Damage)
 	}
 	for i := 0; i < lossCount; i += 2 { // work for what goes on behind it
-		b := s.DB.NewBatch()
-		must(t, b.Delete(fmt.Appendf(nil, "x%06d", i), nil))
+		b := s.NewBatch()
+		b.Delete(fmt.Appendf(nil, "x%06d", i))
 		s.CommitLazily(b)
 	}
 	must(t, s.DB.Flush())

@@ -60,8 +60,9 @@ func TestCommitsWaitForCompactions(t *testing.T) {
 	})))
 	slow.Lock()
 	for i := 0; !s.compactionsLag(); i++ {
-		b := s.DB.NewBatch()
-		must(t, errors.Join(b.Set([]byte("a"), fmt.Append(nil, i), nil), b.Set([]byte("z"), nil, nil)))
+		b := s.NewBatch()
+		b.Set([]byte("a"), fmt.Append(nil, i))
+		b.Set([]byte("z"), nil)
 		s.CommitLazily(b)
 		must(t, s.DB.Flush())
 	}

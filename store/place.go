@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // openedPath is a path and the file that it named when it was opened. An open file can still be written and synced after it is unlinked,
@@ -36,6 +38,20 @@ func (d *disk) checkPlace() error {
 		return fmt.Errorf("%s, or its file %s, was removed, moved or replaced while it is in use", d.dir, lockFile)
 	}
 	return nil
+}
+
+// placedFile is a file of the value log that is being written. Unlike the write-ahead log it has no copy in memory, so its loss is a failure.
+type placedFile struct {
+	vfs.File
+	place openedPath
+}
+
+// WriteAt implements io.WriterAt.
+func (f *placedFile) WriteAt(p []byte, at int64) (int, error) {
+	if f.place.lost(at) {
+		return 0, fmt.Errorf("%s was removed, moved or emptied while it is in use; it holds messages", f.place.path)
+	}
+	return f.File.WriteAt(p, at)
 }
 
 // detectLoss records whether the log file was removed or truncated. A write would hide a truncation.

@@ -73,8 +73,8 @@ func TestADirectoryThatIsNoLongerInItsPlace(t *testing.T) {
 			defer s.Close()
 			s.set(t, "a", "1")
 			must(t, change(dir))
-			b := s.DB.NewBatch()
-			must(t, b.Set([]byte("b"), nil, nil))
+			b := s.NewBatch()
+			b.Set([]byte("b"), nil)
 			s.Commit(b, func() { answer <- nil })
 			if err := <-answer; err == nil || !strings.Contains(err.Error(), "was removed, moved or replaced") {
 				t.Errorf("the commit ends with %v", err)

@@ -20,16 +20,16 @@ import (
 // long time: disk usage was measured at four times the live data. So when there is too much garbage, the keys of groups are compacted
 // immediately. That moves keys, not messages; Pebble itself then rewrites blob files that are partly garbage.
 type reclaimer struct {
-	requests chan struct{} // capacity 1
-	flush    chan struct{} // capacity 1: see flushIfDue
-	needed   atomic.Int64  // bytes, as last passed to Reclaim
-	tidy     atomic.Bool   // nothing was removed since FreeSpace
-	urgent   atomic.Bool   // the request comes from FreeSpace
-	room     uint64        // bytes that copying must leave free on the disk
-	large    uint64        // size from which Pebble may take over the memory of a batch
-	pinned   atomic.Int64  // flushes until it refers to no such batch
-	asked    *logFile      // the last log for which a flush was requested; owner: Store.sync
-	tried    time.Time     // last compaction despite damage; owner: Store.reclaim
+	requests chan struct{}           // capacity 1
+	flush    chan struct{}           // capacity 1: see flushIfDue
+	needed   atomic.Int64            // bytes, as last passed to Reclaim
+	tidy     atomic.Bool             // nothing was removed since FreeSpace
+	urgent   atomic.Bool             // the request comes from FreeSpace
+	room     uint64                  // bytes that copying must leave free on the disk
+	large    uint64                  // size from which Pebble may take over the memory of a batch
+	pinned   atomic.Int64            // flushes until it refers to no such batch
+	asked    atomic.Pointer[logFile] // the last log for which a flush was requested
+	tried    time.Time               // last compaction despite damage; owner: Store.reclaim
 	ctx      context.Context
 	cancel   context.CancelFunc
 	done     sync.WaitGroup
@@ -64,6 +64,8 @@ func (s *Store) Reclaim(needed int64) {
 
 // FreeSpace requests that the space of all removed data be reclaimed, however little, including what an earlier process left. It does not block.
 func (s *Store) FreeSpace() {
+	s.sweeper.urgent.Store(true)
+	s.sweeper.request()
 	s.disk.rewrites.hurry(s.disk.now())
 	_ = s.DB.NewSnapshot().Close() // never fails; it makes an idle Pebble look for files to rewrite, and unlike a flush writes nothing
 	if r := s.reclaimer; s.mayCompact(s.disk.free()) && !r.tidy.Swap(true) {
@@ -123,7 +125,7 @@ func (s *Store) Spare() uint64 { return max(s.disk.free(), s.reclaimer.room) - s
 
 // SpareAtMost is Spare for writes that cannot wait: it leaves only a quarter of the reserve, and the space to flush the memtables.
 func (s *Store) SpareAtMost() uint64 {
-	least := s.reclaimer.room/4 + s.DB.Metrics().WAL.Size
+	least := s.reclaimer.room/4 + s.DB.Metrics().WAL.Size + uint64(s.values.Queued())
 	return max(s.disk.free(), least) - least
 }
 
@@ -148,7 +150,11 @@ func (s *Store) mayCompact(free uint64) bool {
 //
 // A flush writes again what is still in the log, although consumers that keep up are about to take it. So it waits, until the memtable is
 // flushLate old, for passingShare times the stored data.
+//
+// References take little room. A memtable is also flushed when it refers to flushFiles files of the value log: only so much depends on one
+// write-ahead log.
 const (
+	flushFiles   = 8
 	flushLeast   = 3 << 20
 	flushTime    = 150 * time.Millisecond
 	flushShare   = 64
@@ -165,11 +171,13 @@ func flushDue(bytes, needed int64, age time.Duration) bool {
 // are stuck, to keep the number of tables low.
 func (s *Store) flushIfDue() {
 	r, log := s.reclaimer, s.disk.log.Load()
-	if log == r.asked || s.Stuck() != nil || !flushDue(log.end.Load(), r.needed.Load(), s.disk.now().Sub(log.began)) {
+	if log == r.asked.Load() || s.Stuck() != nil {
 		return
 	}
-	r.asked = log
-	r.requestFlush()
+	if s.values.Appended()-log.before >= flushFiles*s.values.FileBytes || flushDue(log.end.Load(), r.needed.Load(), s.disk.now().Sub(log.began)) {
+		r.asked.Store(log)
+		r.requestFlush()
+	}
 }
 
 // reclaim serves flush and compaction requests until the store is closed.
@@ -208,6 +216,7 @@ func (s *Store) compactIfDue() error {
 	// A compaction begins with a flush, which writes data that was about to be removed. So only the space that it can free counts, not logs
 	// kept for reuse or files awaiting deletion.
 	m, needed := s.DB.Metrics(), s.reclaimer.needed.Load()
+	needed = max(needed-s.valueFiles.liveBytes(), 0)
 	if !s.reclaimer.urgent.Swap(false) && int64(m.Table.Local.LiveSize+m.BlobFiles.LiveSize) < needed+needed/reclaimShare+reclaimLeast {
 		return nil
 	}

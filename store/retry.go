@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/store/values"
 )
 
 // retries repeats reads of tables and blob files that fail with a system error. Readers drop the messages that they cannot read, and such
@@ -67,10 +69,10 @@ func (r *retries) stopping() bool {
 	}
 }
 
-// open opens a file. For a table or a blob file, the open and all reads are retried.
+// open opens a file. For a table, a blob file or one of the value log, the open and all reads are retried.
 func (r *retries) open(fsys vfs.FS, name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := fsys.Open(name, opts...)
-	if !strings.HasSuffix(name, ".sst") && !strings.HasSuffix(name, blobEnding) {
+	if !strings.HasSuffix(name, ".sst") && !strings.HasSuffix(name, blobEnding) && !strings.HasSuffix(name, values.Ending) {
 		return f, err
 	}
 	if err = r.repeat(name, err, func() error { f, err = fsys.Open(name, opts...); return err }); err != nil {
@@ -104,9 +106,14 @@ func (f *retriedFile) Stat() (vfs.FileInfo, error) {
 	return info, err
 }
 
-// checkAccess rejects a directory with tables or blob files that this user may not read: retrying would not help.
+// checkAccess rejects a directory with files of data that this user may not read: retrying would not help.
 func checkAccess(fsys vfs.FS, dir string, known manifestState) error {
-	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(known.tables)), maps.Keys(known.blobs)) {
+	names, err := fsys.List(dir)
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !values.Name.MatchString(name) })
+	for _, name := range slices.AppendSeq(slices.AppendSeq(names, maps.Keys(known.tables)), maps.Keys(known.blobs)) {
 		f, err := fsys.Open(fsys.PathJoin(dir, name))
 		if errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("%w; give all files of the directory to the user that the broker runs as (chown -R)", err)

@@ -33,7 +33,7 @@ func TestAScanReportsLostKeysAfterALostValue(t *testing.T) {
 	s, err = Open(dir, Options{ReadOnly: true})
 	must(t, err)
 	defer func() { must(t, s.Close()) }()
-	scan := NewScan(s.DB, []byte("x"), []byte("y"))
+	scan := s.NewScan(s.DB, []byte("x"), []byte("y"))
 	defer scan.Close()
 	var found []string
 	for key, _, err := scan.Next(); key != nil || err != nil; key, _, err = scan.Next() {

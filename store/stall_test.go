@@ -37,8 +37,8 @@ func TestAStallIsMeasuredFromTheWriteThatWaits(t *testing.T) {
 	hang.Lock()
 	var written sync.WaitGroup
 	for range 2 {
-		b := s.DB.NewBatch()
-		must(t, b.Set([]byte("a"), nil, nil))
+		b := s.NewBatch()
+		b.Set([]byte("a"), nil)
 		written.Add(1)
 		s.Commit(b, written.Done)
 		seconds.Add(3)

@@ -2,7 +2,8 @@
 //
 //  1. Open opens the directory, checks that everything synced is present and in a known format, and locks the directory against other processes.
 //  2. Commit applies a batch immediately and calls back when it is on the disk. All batches that wait at the same moment share one sync,
-//     and the next sync begins as soon as the last has ended: there is no timer.
+//     and the next sync begins as soon as the last has ended: there is no timer. The data of long entries goes to files of its own
+//     (separate.go), which are freed when Pebble no longer refers to them (sweep.go).
 //  3. A failed write or sync ends the process, through Options.Fatal, because what was confirmed must be durable. So does the removal of the directory.
 //  4. Damage is reported with file and position: ErrDamaged. Nothing is truncated silently.
 package store
@@ -19,6 +20,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/warrenmq/warren/store/format"
+	"github.com/warrenmq/warren/store/values"
 )
 
 // Options configure Open.
@@ -29,6 +31,8 @@ type Options struct {
 	CacheBytes int64
 	// MemTableBytes is the size of one memtable. Default 32 MiB.
 	MemTableBytes uint64
+	// LongBytes is the size from which the data of an entry goes to the value log. Default: 32 KiB, and more on a disk with slow syncs.
+	LongBytes int
 	// Files is how many files with data may be open at a time. Default 1000.
 	Files int
 	// Fatal is called, once, when a write failed. Default: panic. It should not return.
@@ -49,7 +53,8 @@ type Options struct {
 	// not read Pebble's options file.
 	Salvage bool
 
-	now func() time.Time // for tests; default: time.Now
+	now         func() time.Time // for tests; default: time.Now
+	sweptByHand bool             // for tests, which call sweepRound
 }
 
 // Store is an open data directory. It is safe for concurrent use.
@@ -72,7 +77,13 @@ type Store struct {
 	pacer     *pacer
 	cache     blockCache
 
-	mu      sync.Mutex // keeps commits in the order of their callbacks
+	values     *values.Log
+	valueFiles valueFiles
+	sweeper    sweeper
+	longBytes  int
+	fixedLong  bool // longBytes does not depend on the disk
+
+	mu      sync.Mutex // keeps commits in the order of their callbacks, and of their values
 	pending chan commit
 	syncing sync.WaitGroup
 	copying sync.WaitGroup // see Checkpoint
@@ -81,7 +92,7 @@ type Store struct {
 
 // commit is a batch that was applied and waits for its sync.
 type commit struct {
-	batch *pebble.Batch // nil: see AfterCommits
+	batch *Batch // nil: see AfterCommits
 	point syncPoint
 	done  func()
 }
@@ -136,11 +147,17 @@ func Open(dir string, o Options) (*Store, error) {
 	s.skipped = append(skipped, s.skipped...)
 	s.cache.adjust(s.DB.Metrics())
 	s.reclaimer = newReclaimer(cmp.Or(o.MemTableBytes, defaultMemTable))
-	if !o.ReadOnly {
-		s.disk.reportMissing()
-		s.syncing.Go(s.sync)
-		s.reclaimer.done.Go(s.reclaim)
-		s.reclaimer.done.Go(s.pace)
+	damage := s.openValues()
+	if o.ReadOnly {
+		s.skipped = append(s.skipped, damage...)
+		return s, nil
+	}
+	s.disk.reportMissing(damage)
+	s.syncing.Go(s.sync)
+	s.reclaimer.done.Go(s.reclaim)
+	s.reclaimer.done.Go(s.pace)
+	if !o.sweptByHand {
+		s.reclaimer.done.Go(s.sweep)
 	}
 	return s, nil
 }
@@ -178,13 +195,17 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	if err == nil {
 		err = d.blobs.findMissing(o.FS, dir, known)
 	}
+	if err == nil {
+		d.values, err = values.Open(values.Options{FS: d, Dir: dir, FileBytes: int64(cmp.Or(o.MemTableBytes, defaultMemTable) / 2)})
+	}
 	if err == nil && !o.ReadOnly {
 		err = markFormat(d, dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the data directory %s: %w", dir, err)
 	}
-	s.disk = d
+	s.disk, s.values, s.sweeper.requests = d, d.values, make(chan struct{}, 1)
+	s.longBytes, s.fixedLong = cmp.Or(o.LongBytes, defaultLong), o.LongBytes > 0
 	s.cache.Cache = pebble.NewCache(cmp.Or(o.CacheBytes, defaultCache))
 	defer s.cache.Unref() // an open database has its own reference
 	options := pebbleOptions(o, d, lock, s.cache.Cache)
@@ -214,9 +235,17 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 }
 
 // Get reads a value, which the caller owns. ok is false if there is no such key.
-func (s *Store) Get(key []byte) (value []byte, ok bool, err error) { return GetIn(s.DB, key) }
+func (s *Store) Get(key []byte) (value []byte, ok bool, err error) {
+	if value, ok, err = GetIn(s.DB, key); ok {
+		value, err = s.resolve(s.DB, key, value)
+	}
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil, false, nil
+	}
+	return value, ok && err == nil, err
+}
 
-// GetIn is Get on r.
+// GetIn is Get on r, for a key that is not that of an entry.
 func GetIn(r pebble.Reader, key []byte) (value []byte, ok bool, err error) {
 	borrowed, closer, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -234,7 +263,7 @@ func GetIn(r pebble.Reader, key []byte) (value []byte, ok bool, err error) {
 
 // Commit applies a batch, which is handed over. done, unless it is nil, is called when the batch is on the disk, from another goroutine, in
 // the order of the commits.
-func (s *Store) Commit(b *pebble.Batch, done func()) {
+func (s *Store) Commit(b *Batch, done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -242,17 +271,39 @@ func (s *Store) Commit(b *pebble.Batch, done func()) {
 	}
 	s.commits.Add(1)
 	s.stall.begin()
-	s.reclaimer.noteBatch(b)
-	file, written := s.newest.Load(), b.Repr()
-	if err := s.DB.ApplyNoSyncWait(b, pebble.Sync); err != nil {
-		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
-		return
+	if point, ok := s.apply(b, true); ok {
+		s.pending <- commit{batch: b, point: point, done: done}
 	}
-	s.pending <- commit{batch: b, point: syncPoint{end: endOf(written), file: file}, done: done}
+}
+
+// apply makes a batch visible, and starts to write it. If it has long entries, the caller holds s.mu.
+func (s *Store) apply(b *Batch, synced bool) (point syncPoint, ok bool) {
+	s.placeValues(b)
+	s.reclaimer.noteBatch(b.writes)
+	file, written := s.newest.Load(), b.writes.Repr()
+	var err error
+	if synced {
+		err = s.DB.ApplyNoSyncWait(b.writes, pebble.Sync)
+	} else {
+		err = s.DB.Apply(b.writes, pebble.NoSync)
+	}
+	if err != nil {
+		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
+		return point, false
+	}
+	if len(b.long) > 0 {
+		s.valueFiles.seal(s.values.Unsealed())
+		s.flushIfDue()
+	}
+	if len(b.removed) > 0 && s.valueFiles.noteRemoved(b.removed) {
+		s.sweeper.request()
+	}
+	b.long, b.removed = nil, nil
+	return syncPoint{end: endOf(written), file: file}, true
 }
 
 // CommitAndWait is Commit, and returns when the batch is on the disk.
-func (s *Store) CommitAndWait(b *pebble.Batch) {
+func (s *Store) CommitAndWait(b *Batch) {
 	done := make(chan struct{})
 	s.Commit(b, func() { close(done) })
 	<-done
@@ -268,12 +319,13 @@ func (s *Store) AfterCommits(done func()) {
 }
 
 // CommitLazily applies a batch without a sync. It reaches the disk with the next synced batch.
-func (s *Store) CommitLazily(b *pebble.Batch) {
-	s.reclaimer.noteBatch(b)
-	if err := s.DB.Apply(b, pebble.NoSync); err != nil {
-		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
+func (s *Store) CommitLazily(b *Batch) {
+	if len(b.long) > 0 {
+		s.mu.Lock()
+		defer s.mu.Unlock()
 	}
-	release(b)
+	s.apply(b, false)
+	b.Close()
 }
 
 // sync waits for the syncs in order, updates the synced mark, and runs the callbacks.
@@ -287,7 +339,7 @@ func (s *Store) sync() {
 			c.done()
 			continue
 		}
-		err := c.batch.SyncWait()
+		err := c.batch.writes.SyncWait()
 		if err == nil {
 			err = s.flushIfLogLost()
 		}
@@ -299,7 +351,7 @@ func (s *Store) sync() {
 			s.failure.happened(fmt.Errorf("syncing the data directory failed: %w", err))
 			continue
 		}
-		release(c.batch)
+		c.batch.Close()
 		s.stall.end()
 		if c.done != nil {
 			c.done()
@@ -324,8 +376,9 @@ func (s *Store) Close() error {
 	s.reclaimer.close()
 	err := errors.Join(s.shortenLog(), s.DB.Close())
 	if err == nil && !s.readOnly && !s.failure.failed.Load() {
-		err = dropSpareLogs(s.disk.FS, s.dir)
+		err = errors.Join(dropSpareLogs(s.disk.FS, s.dir), s.dropDeadValues())
 	}
+	err = errors.Join(err, s.values.Close())
 	if s.synced != nil {
 		err = errors.Join(err, s.synced.file.Close())
 	}

@@ -35,9 +35,9 @@ func openAt(t *testing.T, fs vfs.FS) *Store {
 // set commits pairs, and waits until they are on the disk.
 func (s *Store) set(t *testing.T, pairs ...string) {
 	t.Helper()
-	b := s.DB.NewBatch()
+	b := s.NewBatch()
 	for i := 0; i < len(pairs); i += 2 {
-		must(t, b.Set([]byte(pairs[i]), []byte(pairs[i+1]), nil))
+		b.Set([]byte(pairs[i]), []byte(pairs[i+1]))
 	}
 	done := make(chan struct{})
 	s.Commit(b, func() { close(done) })
@@ -57,8 +57,8 @@ func TestWhatWasCommittedIsThereAgain(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openAt(t, fs)
 	s.set(t, "x1", "one", "x2", "")
-	lazy := s.DB.NewBatch()
-	must(t, lazy.Set([]byte("x3"), []byte("three"), nil))
+	lazy := s.NewBatch()
+	lazy.Set([]byte("x3"), []byte("three"))
 	s.CommitLazily(lazy)
 	s.want(t, "x1", "one", "x2", "", "x3", "three")
 	if _, ok, err := s.Get([]byte("x4")); ok || err != nil {
@@ -80,8 +80,8 @@ func TestCommitsCallBackInOrder(t *testing.T) {
 	for who := range 4 {
 		all.Go(func() {
 			for i := range 300 {
-				b := s.DB.NewBatch()
-				must(t, b.Set(fmt.Appendf(nil, "x%d.%d", who, i), nil, nil))
+				b := s.NewBatch()
+				b.Set(fmt.Appendf(nil, "x%d.%d", who, i), nil)
 				s.Commit(b, func() {
 					mu.Lock()
 					defer mu.Unlock()
@@ -148,11 +148,11 @@ func writeVersion(t *testing.T, fs vfs.FS, version []byte) {
 	t.Helper()
 	s := openAt(t, fs)
 	s.set(t, "x", "y")
-	b := s.DB.NewBatch()
+	b := s.NewBatch()
 	if version == nil {
-		must(t, b.Delete(keys.FormatVersion, nil))
+		b.Delete(keys.FormatVersion)
 	} else {
-		must(t, b.Set(keys.FormatVersion, version, nil))
+		b.Set(keys.FormatVersion, version)
 	}
 	s.CommitLazily(b)
 	must(t, s.Close())
@@ -223,8 +223,8 @@ func TestACheckpointIsADirectoryOfItsOwn(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openAt(t, fs)
 	s.set(t, "x1", "one")
-	lazy := s.DB.NewBatch()
-	must(t, lazy.Set([]byte("x2"), []byte("two"), nil))
+	lazy := s.NewBatch()
+	lazy.Set([]byte("x2"), []byte("two"))
 	s.CommitLazily(lazy)
 	must(t, s.Checkpoint("copy"))
 	s.set(t, "x3", "three")
@@ -373,8 +373,8 @@ func TestAnOrderlyStopLeavesLittleToReplay(t *testing.T) {
 func TestAfterCommitsComesBehindThem(t *testing.T) {
 	s := openAt(t, vfs.NewMem())
 	before, _ := s.Written()
-	b := s.DB.NewBatch()
-	must(t, b.Set([]byte("x"), nil, nil))
+	b := s.NewBatch()
+	b.Set([]byte("x"), nil)
 	said := make(chan string, 2)
 	s.Commit(b, func() { said <- "a" })
 	s.AfterCommits(func() { said <- "b" })

@@ -9,7 +9,7 @@ import (
 type Usage struct {
 	Syncs       uint64  // of the write-ahead log
 	SyncSeconds float64 // total duration of these syncs
-	LogBytes    uint64  // written to the write-ahead log
+	LogBytes    uint64  // written to the write-ahead log and the value log
 	Written     uint64  // in total: log, flushes and compactions
 	DiskBytes   uint64  // current size of the directory
 }
@@ -22,6 +22,8 @@ func (s *Store) Usage() Usage {
 		LogBytes: m.WAL.BytesWritten, DiskBytes: diskBytes(m),
 		Written: total.TableBytesFlushed + total.TableBytesCompacted + total.BlobBytesFlushed + total.BlobBytesCompacted, // includes the log
 	}
+	long := uint64(s.values.Appended())
+	u.LogBytes, u.Written, u.DiskBytes = u.LogBytes+long, u.Written+long, u.DiskBytes+uint64(s.values.DiskBytes())
 	var latency dto.Metric
 	if h := m.LogWriter.FsyncLatency; h != nil && h.Write(&latency) == nil {
 		u.Syncs, u.SyncSeconds = latency.GetHistogram().GetSampleCount(), latency.GetHistogram().GetSampleSum()/1e9

@@ -22,7 +22,7 @@ type Findings struct {
 	Damage        []error // includes files that are only Inaccessible
 }
 
-// Verify reads the write-ahead log and the tables of a directory that is not in use, block by block. Values in blob files are checked when
+// Verify reads the write-ahead log and the tables of a directory that is not in use, block by block. Values in blob files and the value log are checked when
 // they are read: see package entries.
 func Verify(fs vfs.FS, dir string) (f Findings, err error) {
 	lock, err := checkAndLock(dir, onlyReading{fs}, checkFiles)
@@ -140,7 +140,7 @@ func cut(fs vfs.FS, dir string) (_ vfs.FS, damage []error, err error) {
 	return c, damage, nil
 }
 
-// Skipped returns the damage that Options.Salvage has passed over. On a failing disk, Verify may not have met it.
+// Skipped returns the damage that opening with Options.ReadOnly has passed over. Verify may not have met it.
 func (s *Store) Skipped() []error { return s.skipped }
 
 // List implements vfs.FS. It hides the options files: they hold no data, and may be damaged too.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
@@ -55,7 +54,8 @@ func (h *Host) Advance(group, era uint64, keep bool, first []uint64) (advanced b
 		s.SetBeginning(b, entries.Beginning{Voters: first})
 	}
 	if err != nil {
-		return false, errors.Join(fmt.Errorf("group %d: %w", group, damage(err)), b.Close())
+		b.Close()
+		return false, fmt.Errorf("group %d: %w", group, damage(err))
 	}
 	s.SetEra(b, era)
 	h.Store.CommitAndWait(b)
@@ -74,7 +74,8 @@ func Alone(s *store.Store, group, node uint64) error {
 	log := entries.New(s, group)
 	b := log.NewBatch()
 	if err := h.keep(log, b); err != nil {
-		return errors.Join(fmt.Errorf("group %d: %w", group, damage(err)), b.Close())
+		b.Close()
+		return fmt.Errorf("group %d: %w", group, damage(err))
 	}
 	log.SetEra(b, 0)
 	s.CommitAndWait(b)
@@ -83,7 +84,7 @@ func Alone(s *store.Store, group, node uint64) error {
 
 // keep adds to a batch the entries that make this node the only member, after the end of its log. No other member has a vote on that, so
 // the whole log is marked as committed.
-func (h *Host) keep(s *entries.Store, b *pebble.Batch) error {
+func (h *Host) keep(s *entries.Store, b *store.Batch) error {
 	l, err := openLog(s, nil)
 	if err != nil {
 		return err

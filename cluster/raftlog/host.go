@@ -12,7 +12,6 @@ package raftlog
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"runtime/pprof"
 	"strconv"
@@ -172,7 +171,8 @@ func (h *Host) Drop(group uint64) error {
 	s := entries.New(h.Store, group)
 	b := s.NewBatch()
 	if err := s.DropTo(b); err != nil {
-		return errors.Join(fmt.Errorf("group %d: %w", group, damage(err)), b.Close())
+		b.Close()
+		return fmt.Errorf("group %d: %w", group, damage(err))
 	}
 	if term, err := h.Term(group); err == nil && term == 0 {
 		s.SetHardState(b, entries.HardState{Term: firstTerm})

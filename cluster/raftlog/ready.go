@@ -1,10 +1,10 @@
 package raftlog
 
 import (
-	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/entries"
 )
 
@@ -179,18 +179,13 @@ func (m *member) append(r *round, message *raftpb.Message) {
 }
 
 // appendEntries writes entries, replacing those that conflict with them.
-func (m *member) appendEntries(b *pebble.Batch, list []*raftpb.Entry) {
+func (m *member) appendEntries(b *store.Batch, list []*raftpb.Entry) {
 	if len(list) == 0 {
 		return
 	}
 	if first, last := list[0].GetIndex(), m.log.last; first <= last {
 		m.entries.TruncateTo(b, first, last)
 	}
-	bytes := 0
-	for _, e := range list {
-		bytes += len(e.GetData())
-	}
-	entries.Reserve(b, len(list), bytes)
 	for _, e := range list {
 		m.entries.AppendTo(b, &entries.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Kind: entries.Kind(e.GetType()), Data: e.GetData()})
 	}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -192,7 +192,7 @@ func (m *member) offer(r *round, in *incoming) {
 }
 
 // placeSnapshot adds to a batch the write that makes the offered snapshot replace the member's log, if raft wants a snapshot written.
-func (m *member) placeSnapshot(b *pebble.Batch, snapshot *raftpb.Snapshot) *incoming {
+func (m *member) placeSnapshot(b *store.Batch, snapshot *raftpb.Snapshot) *incoming {
 	if snapshot == nil || raft.IsEmptySnap(snapshot) {
 		return nil
 	}

@@ -82,11 +82,13 @@ func (a *applier) renewAll(from, to uint64, r *renewal) error {
 		case errors.Is(err, entries.ErrDamaged), errors.Is(err, oplog.ErrGone):
 			r.skipped = cmp.Or(r.skipped, err)
 		default:
-			return errors.Join(err, b.Close())
+			b.Close()
+			return err
 		}
 	}
 	if b.Empty() {
-		return b.Close()
+		b.Close()
+		return nil
 	}
 	a.cache.forget(from, to)
 	a.member.host.Store.CommitAndWait(b) // the broker does not repeat a finished pass after a crash

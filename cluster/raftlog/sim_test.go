@@ -89,7 +89,7 @@ type process struct {
 func (l *life) open(fs vfs.FS, fatal func(error)) (*process, error) {
 	p := &process{}
 	var err error
-	p.store, err = store.Open("data", store.Options{FS: fs, MemTableBytes: 32 << 10, CacheBytes: 128 << 10, Fatal: fatal})
+	p.store, err = store.Open("data", store.Options{FS: fs, MemTableBytes: 32 << 10, CacheBytes: 128 << 10, LongBytes: 512, Fatal: fatal})
 	if err != nil {
 		return nil, err
 	}

@@ -54,7 +54,7 @@ func (s *slowDisks) spin(a *actor) {
 	a.hang.set(s.takes[a.id] > 0)
 	if s.busy && !a.hang.stuck() {
 		r := round{synced: true}
-		must(s.t, r.write(a.member).LogData([]byte("of another group"), nil))
+		r.write(a.member).Set([]byte("of another group"), nil)
 		a.member.worker.commit(&r)
 		a.stage.wait(func() bool { return a.hang.stuck() || a.member.worker.disk.outstanding() == 0 })
 	}

@@ -4,8 +4,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/warrenmq/warren/store"
 )
 
 // worker runs the raft nodes of its groups. owner: run, except for the inbox
@@ -85,7 +86,7 @@ func (w *worker) stop() {
 
 // round collects the writes and messages of one pass over the dirty groups.
 type round struct {
-	batch    *pebble.Batch
+	batch    *store.Batch
 	answers  []step
 	touched  []*member
 	synced   bool // the batch must be synced
@@ -274,7 +275,7 @@ func (w *worker) runRoundFor(m *member) {
 	w.runRound(&r)
 }
 
-func (r *round) write(m *member) *pebble.Batch {
+func (r *round) write(m *member) *store.Batch {
 	if r.batch == nil {
 		r.batch = m.entries.NewBatch()
 	}

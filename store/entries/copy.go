@@ -40,7 +40,7 @@ func (x *Extent) add(lower, upper []byte) { x.Bounds = append(x.Bounds, [2][]byt
 // Groups returns the groups that have stored data. With ErrDamaged, it returns those that could be found.
 func Groups(r pebble.Reader) (ids []uint64, damage error) {
 	from, to := keys.Groups()
-	scan := store.NewScan(r, from, to)
+	scan := store.NewKeyScan(r, from, to)
 	defer scan.Close()
 	for {
 		key, err := scan.NextKey()

@@ -1,8 +1,6 @@
 package entries
 
 import (
-	"bytes"
-
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/warrenmq/warren/store/oplog"
@@ -31,11 +29,10 @@ func (c *Cursor) Bytes(s *Store, index uint64) (oplog.Bytes, error) {
 		c.release()
 		return s.Bytes(index)
 	}
-	e.Data = bytes.Clone(e.Data)
 	return s.open(&e)
 }
 
-// seek returns an entry, whose data is borrowed until the next call.
+// seek returns an entry, whose data the caller owns.
 func (c *Cursor) seek(index uint64) (e Entry, found bool) {
 	var err error
 	if c.it == nil {
@@ -46,7 +43,7 @@ func (c *Cursor) seek(index uint64) (e Entry, found bool) {
 	if c.of.seek(c.it, index) != nil {
 		return e, false
 	}
-	e, _, err = entryAt(c.it)
+	e, _, err = c.of.entryAt(c.of.store.DB, c.it)
 	return e, err == nil
 }
 

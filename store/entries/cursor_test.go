@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -31,7 +32,7 @@ func TestACursorReadsWhatIsLive(t *testing.T) {
 		case 0:
 			must(t, s.store.DB.Flush())
 		case 1, 2, 3:
-			s.write(func(b *pebble.Batch) {
+			s.write(func(b *store.Batch) {
 				must(t, second(s.PackTo(b, index, index, []oplog.Span{{Index: index, Offset: offset, Length: length}})))
 			})
 		}
@@ -51,9 +52,9 @@ func TestACursorReadsWhatIsLive(t *testing.T) {
 func TestACursorTellsAbsenceFromDamage(t *testing.T) {
 	s, _ := open(t)
 	s.fill(1, 5, 1, 1000)
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		s.TruncateTo(b, 2, 2)
-		must(t, b.Set(s.generation.Entry(nil, 4), []byte("short"), nil))
+		b.Set(s.generation.Entry(nil, 4), []byte("short"))
 	})
 	var c Cursor
 	c.Open()

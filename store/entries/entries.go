@@ -10,7 +10,6 @@
 package entries
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -19,7 +18,6 @@ import (
 
 	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/keys"
-	"github.com/warrenmq/warren/store/scratch"
 )
 
 // Kind is the type of an entry.
@@ -78,51 +76,39 @@ func (s *Store) InGeneration(number uint64) *Store {
 }
 
 // NewBatch begins a write.
-func (s *Store) NewBatch() *pebble.Batch { return s.store.DB.NewBatch() }
+func (s *Store) NewBatch() *store.Batch { return s.store.NewBatch() }
 
 // WriteLazily applies a batch without a sync. It reaches the disk with the next synced batch.
-func (s *Store) WriteLazily(b *pebble.Batch) { s.store.CommitLazily(b) }
+func (s *Store) WriteLazily(b *store.Batch) { s.store.CommitLazily(b) }
 
-// batchOverhead covers what a batch holds for a value beside its data, and a hard state behind it.
-const batchOverhead = 128
-
-// Reserve makes room in a batch for count entries with this many bytes of data in all.
-func Reserve(b *pebble.Batch, count, bytes int) { store.Reserve(b, count*batchOverhead+bytes) }
-
-// AppendTo adds an entry to a batch.
-func (s *Store) AppendTo(b *pebble.Batch, e *Entry) {
+// AppendTo adds a new entry to a batch. Its data is handed over, and must never change again.
+func (s *Store) AppendTo(b *store.Batch, e *Entry) {
 	var key [32]byte
-	k := s.generation.Entry(key[:0], e.Index)
-	op := b.SetDeferred(len(k), entryHead+len(e.Data))
-	copy(op.Key, k)
-	putHead(op.Value, e)
-	scratch.Append(op.Value[:entryHead], e.Data)
-	mustAdd(op.Finish())
+	var head [entryHead]byte
+	b.SetEntry(s.generation.Entry(key[:0], e.Index), appendHead(head[:0], e), e.Data)
 }
 
-// setLong adds a value that may be long to a batch.
-func setLong(b *pebble.Batch, key, value []byte) {
-	Reserve(b, 1, len(value))
-	mustAdd(b.Set(key, value, nil))
+// replace is AppendTo for an entry that exists.
+func (s *Store) replace(b *store.Batch, e *Entry) {
+	b.ReplaceEntry(s.generation.Entry(nil, e.Index), appendHead(nil, e), e.Data)
 }
 
-func putHead(dst []byte, e *Entry) {
-	dst[0] = byte(e.Kind)
-	binary.LittleEndian.PutUint64(dst[1:], e.Term)
+func appendHead(dst []byte, e *Entry) []byte {
+	return binary.LittleEndian.AppendUint64(append(dst, byte(e.Kind)), e.Term)
 }
 
 // TruncateTo adds the removal of the entries from..to (both included) to a batch, as when a new leader has replaced them.
-func (s *Store) TruncateTo(b *pebble.Batch, from, to uint64) {
+func (s *Store) TruncateTo(b *store.Batch, from, to uint64) {
 	lower, upper := s.generation.Entries(from, to+1)
-	mustAdd(b.DeleteRange(lower, upper, nil))
+	b.DeleteRange(lower, upper)
 }
 
 // SetHardState adds the hard state to a batch.
-func (s *Store) SetHardState(b *pebble.Batch, h HardState) {
+func (s *Store) SetHardState(b *store.Batch, h HardState) {
 	value := binary.LittleEndian.AppendUint64(nil, h.Term)
 	value = binary.LittleEndian.AppendUint64(value, h.Vote)
 	value = binary.LittleEndian.AppendUint64(value, h.Commit)
-	mustAdd(b.Set(keys.HardState(s.group), value, nil))
+	b.Set(keys.HardState(s.group), value)
 }
 
 // HardState reads the hard state; ok is false if there is none yet.
@@ -150,7 +136,7 @@ func (s *Store) lastIn(r pebble.Reader, from uint64) (index, term uint64, ok boo
 		if !it.Last() {
 			return nil
 		}
-		e, _, err := entryAt(it)
+		e, _, err := s.entryAt(r, it)
 		index, term, ok = e.Index, e.Term, err == nil
 		return err
 	})
@@ -171,10 +157,10 @@ func (s *Store) iterator(r pebble.Reader, from, to uint64) (*pebble.Iterator, er
 	return r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 }
 
-// entryAt returns the iterator's current entry, and its stored value. Both are borrowed until the iterator moves.
-func entryAt(it *pebble.Iterator) (e Entry, value []byte, err error) {
-	if value, err = it.ValueAndErr(); err != nil {
-		return e, nil, store.Explain(err)
+// entryAt returns the current entry of an iterator over r, and its stored value. The caller owns both.
+func (s *Store) entryAt(r pebble.Reader, it *pebble.Iterator) (e Entry, value []byte, err error) {
+	if value, err = s.store.ValueAt(r, it); err != nil {
+		return e, nil, err
 	}
 	e, err = parse(it.Key(), value)
 	return e, value, err
@@ -215,7 +201,7 @@ func (s *Store) Get(index uint64) (Entry, error) {
 func (s *Store) Range(from, to uint64, visit func(Entry) bool) error {
 	return s.explain(s.iterate(s.store.DB, from, to, func(it *pebble.Iterator) error {
 		for want, ok := from, it.First(); ok; want, ok = want+1, it.Next() {
-			e, _, err := entryAt(it)
+			e, _, err := s.entryAt(s.store.DB, it)
 			switch {
 			case err != nil:
 				return fmt.Errorf("entry %d: %w", want, err)
@@ -224,19 +210,12 @@ func (s *Store) Range(from, to uint64, visit func(Entry) bool) error {
 			case e.Kind&packed != 0:
 				return fmt.Errorf("%w: entry %d is packed, but no snapshot covers it", ErrDamaged, want)
 			}
-			if e.Data = bytes.Clone(e.Data); !visit(e) {
+			if !visit(e) {
 				break
 			}
 		}
 		return nil
 	}))
-}
-
-// mustAdd panics on an error from adding to a batch in memory, which cannot fail.
-func mustAdd(err error) {
-	if err != nil {
-		bug("%v", err)
-	}
 }
 
 func bug(format string, values ...any) { panic("entries: " + fmt.Sprintf(format, values...)) }

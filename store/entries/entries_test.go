@@ -35,7 +35,7 @@ func open(t *testing.T) (s, other *Store) {
 }
 
 // write commits what f adds to a batch.
-func (s *Store) write(f func(b *pebble.Batch)) {
+func (s *Store) write(f func(b *store.Batch)) {
 	b := s.NewBatch()
 	f(b)
 	s.store.CommitLazily(b)
@@ -44,7 +44,7 @@ func (s *Store) write(f func(b *pebble.Batch)) {
 // fill appends entries from..to of a term, and gives their data.
 func (s *Store) fill(from, to, term uint64, size int) map[uint64][]byte {
 	all := map[uint64][]byte{}
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		for i := from; i <= to; i++ {
 			data := bytes.Repeat([]byte(fmt.Sprintf("%d.%d ", term, i)), size/4+1)[:size]
 			all[i] = data
@@ -61,7 +61,7 @@ func TestEntriesAreReadAsTheyWereWritten(t *testing.T) {
 	}
 	other.fill(1, 3, 9, 5)
 	all := s.fill(1, 20, 2, 100)
-	s.write(func(b *pebble.Batch) { s.AppendTo(b, &Entry{Index: 21, Term: 3, Kind: ConfChangeV2}) })
+	s.write(func(b *store.Batch) { s.AppendTo(b, &Entry{Index: 21, Term: 3, Kind: ConfChangeV2}) })
 	if index, term, ok, err := s.Last(); index != 21 || term != 3 || !ok || err != nil {
 		t.Error(index, term, ok, err)
 	}
@@ -93,7 +93,7 @@ func TestANewLeadersEntriesReplaceOthers(t *testing.T) {
 	s, other := open(t)
 	s.fill(1, 10, 1, 50)
 	other.fill(1, 10, 1, 50)
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		s.TruncateTo(b, 6, 10)
 		s.AppendTo(b, &Entry{Index: 6, Term: 2, Data: []byte("new")})
 	})
@@ -109,7 +109,7 @@ func TestANewLeadersEntriesReplaceOthers(t *testing.T) {
 func TestAGapIsDamage(t *testing.T) {
 	s, _ := open(t)
 	s.fill(1, 10, 1, 50)
-	s.write(func(b *pebble.Batch) { s.TruncateTo(b, 5, 5) })
+	s.write(func(b *store.Batch) { s.TruncateTo(b, 5, 5) })
 	if err := s.Range(1, 11, func(Entry) bool { return true }); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "group 7: ") || !strings.Contains(err.Error(), "entry 5 is not there") {
 		t.Error(err)
 	}
@@ -130,7 +130,7 @@ func TestHardState(t *testing.T) {
 		t.Error(ok, err)
 	}
 	want := HardState{Term: 1 << 40, Vote: 2, Commit: 3}
-	s.write(func(b *pebble.Batch) { s.SetHardState(b, want) })
+	s.write(func(b *store.Batch) { s.SetHardState(b, want) })
 	if h, ok, err := s.HardState(); h != want || !ok || err != nil {
 		t.Error(h, ok, err)
 	}
@@ -153,7 +153,7 @@ func TestSnapshotsOfAnySize(t *testing.T) {
 	for i, size := range []int{0, 1, partSize - 1, partSize, partSize + 1, 3*partSize + 5} {
 		state := bytes.Repeat([]byte{byte(i + 1)}, size)
 		head := &Head{Index: uint64(i + 1), Term: 4, Time: int64(size), Conf: []byte("members"), Segments: []Segment{{First: 1, Last: 5, Bytes: 6}, {First: 7, Last: 7}}}
-		s.write(func(b *pebble.Batch) {
+		s.write(func(b *store.Batch) {
 			must(t, s.WriteSnapshot(b, head, func(w io.Writer) error {
 				for rest := state; len(rest) > 0; { // in pieces that fit nowhere
 					n := min(len(rest), 700_001)
@@ -203,7 +203,7 @@ func TestASnapshotThatWasNotFinished(t *testing.T) {
 		if finished {
 			s.store.CommitLazily(b)
 		} else {
-			must(t, b.Close())
+			b.Close()
 		}
 		got, ok, err := s.SnapshotHead()
 		if err != nil || !ok {
@@ -256,7 +256,7 @@ func TestPackedEntriesKeepTheirAddresses(t *testing.T) {
 	}
 	left := int64(0)
 	for len(live) > 5 {
-		s.write(func(b *pebble.Batch) {
+		s.write(func(b *store.Batch) {
 			var err error
 			left, err = s.PackTo(b, 1, count, slices.Clone(live))
 			must(t, err)
@@ -294,7 +294,7 @@ func TestPackedEntriesKeepTheirAddresses(t *testing.T) {
 		}
 		live = slices.DeleteFunc(live, func(oplog.Span) bool { return random.IntN(3) == 0 })
 	}
-	s.write(func(b *pebble.Batch) { must(t, second(s.PackTo(b, 1, count, nil))) })
+	s.write(func(b *store.Batch) { must(t, second(s.PackTo(b, 1, count, nil))) })
 	if _, _, ok, _ := s.Last(); ok {
 		t.Error("of nothing, something is left")
 	}
@@ -309,10 +309,10 @@ func TestPackedEntriesKeepTheirAddresses(t *testing.T) {
 func TestWhatIsDenseIsNotRewritten(t *testing.T) {
 	s, _ := open(t)
 	s.fill(1, 2, 3, 100)
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		left, err := s.PackTo(b, 1, 2, []oplog.Span{{Index: 1, Offset: 0, Length: 95}, {Index: 2, Offset: 0, Length: 100}})
 		if err != nil || left != int64(2*Footprint(100)) || !b.Empty() {
-			t.Error(left, err, b.Count())
+			t.Error(left, err, b.Len())
 		}
 	})
 }
@@ -324,7 +324,7 @@ func TestPackingWhatIsGoneIsAnError(t *testing.T) {
 	if _, err := s.PackTo(b, 1, 1, []oplog.Span{{Index: 1, Offset: 90, Length: 20}}); !errors.Is(err, oplog.ErrGone) {
 		t.Error(err)
 	}
-	must(t, b.Close())
+	b.Close()
 	for _, value := range [][]byte{{}, {1, 0, 0}, {1, 0, 0, 0}, {1, 0, 0, 0, 0, 0, 0, 0, 5, 0, 0, 0, 'a'}} {
 		must(t, s.store.DB.Set(keys.Generation{Group: 7}.Entry(nil, 1), append([]byte{byte(packed), 0, 0, 0, 0, 0, 0, 0, 0}, value...), nil))
 		if _, err := s.Bytes(1); !errors.Is(err, ErrDamaged) {
@@ -340,12 +340,12 @@ func TestRenewedBytesStayWhereTheyWere(t *testing.T) {
 	live := func(index uint64) []oplog.Span {
 		return []oplog.Span{{Index: index, Offset: 500, Length: 10}, {Index: index, Offset: 200, Length: 10}, {Index: index, Offset: 205, Length: 20}}
 	}
-	s.write(func(b *pebble.Batch) { must(t, second(s.PackTo(b, 2, 2, live(2)))) })
+	s.write(func(b *store.Batch) { must(t, second(s.PackTo(b, 2, 2, live(2)))) })
 	for index := uint64(1); index <= 2; index++ {
 		before, err := s.Get(index)
 		must(t, err)
 		lengths := []int{}
-		s.write(func(b *pebble.Batch) {
+		s.write(func(b *store.Batch) {
 			changed, err := s.RenewTo(b, index, live(index), func(data []byte) bool {
 				lengths = append(lengths, len(data))
 				for i := range data {
@@ -369,7 +369,7 @@ func TestRenewedBytesStayWhereTheyWere(t *testing.T) {
 			t.Errorf("entry %d: %d bytes differ", index, different)
 		}
 	}
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		if changed, err := s.RenewTo(b, 1, live(1), func([]byte) bool { return false }); changed || err != nil || !b.Empty() {
 			t.Errorf("an entry that stays is written: %v, %v", changed, err)
 		}

@@ -26,12 +26,12 @@ func (b Beginning) Base() uint64 {
 }
 
 // SetBeginning adds the group's Beginning to a batch.
-func (s *Store) SetBeginning(b *pebble.Batch, how Beginning) {
+func (s *Store) SetBeginning(b *store.Batch, how Beginning) {
 	value := []byte{}
 	for _, id := range how.Voters {
 		value = binary.LittleEndian.AppendUint64(value, id)
 	}
-	mustAdd(b.Set(keys.Beginning(s.group), value, nil))
+	b.Set(keys.Beginning(s.group), value)
 }
 
 // Beginning reads how the group began; ok is false if there is no such record.
@@ -50,8 +50,8 @@ func (s *Store) Beginning() (how Beginning, ok bool, err error) {
 }
 
 // SetEra adds the era of this node's copy to a batch.
-func (s *Store) SetEra(b *pebble.Batch, era uint64) {
-	mustAdd(b.Set(keys.Era(s.group), binary.LittleEndian.AppendUint64(nil, era), nil))
+func (s *Store) SetEra(b *store.Batch, era uint64) {
+	b.Set(keys.Era(s.group), binary.LittleEndian.AppendUint64(nil, era))
 }
 
 // Era reads the era of this node's copy: a number that rises when the group is restarted without its lost members; 0: it never was.
@@ -101,9 +101,9 @@ func (s *Store) anyIn(lower, upper []byte) (bool, error) {
 func (s *Store) Generation() uint64 { return s.generation.Number }
 
 // ClearTo adds the removal of this whole generation to a batch.
-func (s *Store) ClearTo(b *pebble.Batch) {
+func (s *Store) ClearTo(b *store.Batch) {
 	for _, bounds := range s.generation.Bounds() {
-		mustAdd(b.DeleteRange(bounds[0], bounds[1], nil))
+		b.DeleteRange(bounds[0], bounds[1])
 	}
 }
 
@@ -121,14 +121,16 @@ func (s *Store) ClearOthers() error {
 	for _, r := range ranges {
 		any, err := s.anyIn(r[0], r[1])
 		if err != nil {
-			return errors.Join(err, b.Close())
+			b.Close()
+			return err
 		}
 		if any {
-			mustAdd(b.DeleteRange(r[0], r[1], nil))
+			b.DeleteRange(r[0], r[1])
 		}
 	}
 	if b.Empty() {
-		return b.Close()
+		b.Close()
+		return nil
 	}
 	s.store.CommitLazily(b)
 	return nil
@@ -136,15 +138,15 @@ func (s *Store) ClearOthers() error {
 
 // Erase removes everything of a group that is not open, including its term and vote. It is for a group whose number will be reused by another.
 func Erase(s *store.Store, group uint64) {
-	b := s.DB.NewBatch()
+	b := s.NewBatch()
 	lower, upper := keys.Group(group)
-	mustAdd(b.DeleteRange(lower, upper, nil))
+	b.DeleteRange(lower, upper)
 	s.CommitAndWait(b)
 }
 
 // DropTo adds the removal of the whole group to a batch, except for its era, term and vote: other nodes rely on these, should this node
 // ever be a member again. It records an empty Beginning, so the node can only join the group, never bootstrap it again.
-func (s *Store) DropTo(b *pebble.Batch) error {
+func (s *Store) DropTo(b *store.Batch) error {
 	hard, ok, err := s.HardState()
 	if err != nil {
 		return err
@@ -154,7 +156,7 @@ func (s *Store) DropTo(b *pebble.Batch) error {
 		return err
 	}
 	lower, upper := keys.Group(s.group)
-	mustAdd(b.DeleteRange(lower, upper, nil))
+	b.DeleteRange(lower, upper)
 	if ok {
 		s.SetHardState(b, HardState{Term: hard.Term, Vote: hard.Vote})
 	}

@@ -67,7 +67,7 @@ func (s *Store) open(e *Entry) (oplog.Bytes, error) {
 
 // PackTo adds to a batch the writes that pack the entries from..to. Only the live spans are kept, at their original addresses. It returns
 // the entries' remaining size in bytes.
-func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (left int64, err error) {
+func (s *Store) PackTo(b *store.Batch, from, to uint64, spans []oplog.Span) (left int64, err error) {
 	slices.SortFunc(spans, func(a, b oplog.Span) int { return cmp.Compare(a.Index, b.Index) })
 	it, err := s.iterator(s.store.DB, from, to+1)
 	if err != nil {
@@ -101,14 +101,14 @@ func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (le
 const rangeLeast = 64
 
 // removeBetween adds the removal of the entries from <= index < to to a batch.
-func (s *Store) removeBetween(b *pebble.Batch, from, to uint64) {
+func (s *Store) removeBetween(b *store.Batch, from, to uint64) {
 	if to-from >= rangeLeast {
 		s.TruncateTo(b, from, to-1)
 		return
 	}
 	var key [32]byte
 	for index := from; index < to; index++ {
-		mustAdd(b.Delete(s.generation.Entry(key[:0], index), nil))
+		b.Delete(s.generation.Entry(key[:0], index))
 	}
 }
 
@@ -144,18 +144,19 @@ func (s *Store) worthRewriting(stored, size int, spans []oplog.Span) bool {
 }
 
 // packOne rewrites one entry. If that would save too little, its data is not even read.
-func (s *Store) packOne(b *pebble.Batch, it *pebble.Iterator, index uint64, spans []oplog.Span) (kept int, err error) {
+func (s *Store) packOne(b *store.Batch, it *pebble.Iterator, index uint64, spans []oplog.Span) (kept int, err error) {
 	if err := s.seek(it, index); err != nil {
 		return 0, err
 	}
-	size, value := packedHead, it.LazyValue()
+	size := packedHead
 	for _, span := range spans {
 		size += stretchOnDisk + int(span.Length)
 	}
-	if stored := value.Len() - entryHead; stored >= 0 && !s.worthRewriting(stored, size, spans) {
+	length, err := store.ValueLen(it)
+	if stored := length - entryHead; err == nil && stored >= 0 && !s.worthRewriting(stored, size, spans) {
 		return Footprint(stored), nil
 	}
-	e, _, err := entryAt(it)
+	e, _, err := s.entryAt(s.store.DB, it)
 	if err != nil {
 		return 0, fmt.Errorf("group %d, entry %d: %w", s.group, index, err)
 	}
@@ -163,15 +164,13 @@ func (s *Store) packOne(b *pebble.Batch, it *pebble.Iterator, index uint64, span
 }
 
 // rewrite replaces an entry with a packed one, whose data has this size.
-func (s *Store) rewrite(b *pebble.Batch, e *Entry, spans []oplog.Span, size int) (kept int, err error) {
+func (s *Store) rewrite(b *store.Batch, e *Entry, spans []oplog.Span, size int) (kept int, err error) {
 	index := e.Index
 	have, err := s.open(e)
 	if err != nil {
 		return 0, err
 	}
-	data := make([]byte, entryHead, entryHead+size)
-	putHead(data, &Entry{Kind: e.Kind | packed, Term: e.Term})
-	data = binary.LittleEndian.AppendUint32(data, uint32(len(spans)))
+	data := binary.LittleEndian.AppendUint32(make([]byte, 0, size), uint32(len(spans)))
 	for _, span := range spans {
 		data = binary.LittleEndian.AppendUint32(data, span.Offset)
 		data = binary.LittleEndian.AppendUint32(data, span.Length)
@@ -183,6 +182,6 @@ func (s *Store) rewrite(b *pebble.Batch, e *Entry, spans []oplog.Span, size int)
 		}
 		data = append(data, part...)
 	}
-	setLong(b, s.generation.Entry(nil, index), data)
-	return Footprint(len(data) - entryHead), nil
+	s.replace(b, &Entry{Index: index, Term: e.Term, Kind: e.Kind | packed, Data: data})
+	return Footprint(len(data)), nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/warrenmq/warren/store"
@@ -25,18 +26,16 @@ func TestPackingLeavesFewRangeDeletions(t *testing.T) {
 			live = append(live, oplog.Span{Index: index, Length: size / 2})
 		}
 		ranges := 0
-		s.write(func(b *pebble.Batch) {
+		s.write(func(b *store.Batch) {
 			_, err := s.PackTo(b, 1, count, live)
 			must(t, err)
-			for r := b.Reader(); len(r) > 0; {
-				kind, _, _, _, err := r.Next()
-				must(t, err)
-				if kind == pebble.InternalKeyKindRangeDelete {
-					ranges++
-				}
-			}
 		})
-		if ranges > count/rangeLeast {
+		from, to := s.generation.Entries(0, count+2)
+		must(t, s.store.DB.ScanInternal(t.Context(), block.CategoryUnknown, from, to, nil, func([]byte, []byte, pebble.SeqNum) error {
+			ranges++
+			return nil
+		}, nil, nil, nil))
+		if ranges > count/rangeLeast || ranges == 0 && every > rangeLeast {
 			t.Errorf("one of %d entries lives: %d ranges are deleted", every, ranges)
 		}
 		for index := uint64(1); index <= count+1; index++ {
@@ -63,7 +62,7 @@ func TestPackingDoesNotCopyABacklogForItsHeaders(t *testing.T) {
 				live = append(live, oplog.Span{Index: 1, Offset: i*(header+c.size) + header, Length: c.size})
 			}
 		}
-		s.write(func(b *pebble.Batch) {
+		s.write(func(b *store.Batch) {
 			_, err := s.PackTo(b, 1, 1, live)
 			if must(t, err); b.Empty() == c.copied {
 				t.Errorf("%+v: %d bytes are written", c, b.Len())
@@ -72,25 +71,31 @@ func TestPackingDoesNotCopyABacklogForItsHeaders(t *testing.T) {
 	}
 }
 
-// TestPackingDoesNotCopyALargeMessageForItsHeader, whether it is still in the memtable or in a blob file.
+// TestPackingDoesNotCopyALargeMessageForItsHeader, whether it is in the memtable, in a blob file or in the value log.
 func TestPackingDoesNotCopyALargeMessageForItsHeader(t *testing.T) {
 	const size, header = 100_000, 60
-	for _, flushed := range []bool{false, true} {
-		s, _ := open(t)
+	for _, c := range []struct {
+		flushed bool
+		long    int
+	}{{false, 2 * size}, {true, 2 * size}, {false, size}, {true, size}} {
+		db, err := store.Open("data", store.Options{FS: vfs.NewMem(), LongBytes: c.long})
+		must(t, err)
+		t.Cleanup(func() { must(t, db.Close()) })
+		s := New(db, 7)
 		all := s.fill(1, 3, 3, size)
-		if flushed {
+		if c.flushed {
 			must(t, s.store.DB.Flush())
 		}
 		live := []oplog.Span{{Index: 1, Offset: header, Length: size - header}, {Index: 3, Length: size * 9 / 10}}
-		s.write(func(b *pebble.Batch) {
+		s.write(func(b *store.Batch) {
 			left, err := s.PackTo(b, 1, 3, live)
 			must(t, err)
 			if want := Footprint(size) + Footprint(packedHead+stretchOnDisk+size*9/10); left != int64(want) || b.Len() > size {
-				t.Errorf("flushed %v: %d bytes are written, and %d left instead of %d", flushed, b.Len(), left, want)
+				t.Errorf("%+v: %d bytes are written, and %d left instead of %d", c, b.Len(), left, want)
 			}
 		})
 		if e, err := s.Get(1); err != nil || !bytes.Equal(e.Data, all[1]) {
-			t.Errorf("flushed %v: the entry has changed: %v", flushed, err)
+			t.Errorf("%+v: the entry has changed: %v", c, err)
 		}
 	}
 }
@@ -99,7 +104,7 @@ func TestPackingDoesNotCopyALargeMessageForItsHeader(t *testing.T) {
 func TestPackingCopiesALargeMessageAfterDamage(t *testing.T) {
 	const size, header = 100_000, 60
 	fs := vfs.NewMem()
-	db, err := store.Open("data", store.Options{FS: fs})
+	db, err := store.Open("data", store.Options{FS: fs, LongBytes: 2 * size})
 	must(t, err)
 	defer func() { must(t, db.Close()) }()
 	s, other := New(db, 7), New(db, 8)
@@ -118,7 +123,7 @@ func TestPackingCopiesALargeMessageAfterDamage(t *testing.T) {
 	s.fill(1, 2, 3, size)
 	for _, copies := range []bool{true, false} {
 		must(t, db.DB.Flush())
-		s.write(func(b *pebble.Batch) {
+		s.write(func(b *store.Batch) {
 			must(t, second(s.PackTo(b, 1, 2, []oplog.Span{{Index: 1, Offset: header, Length: size - header}})))
 			if b.Len() > size/2 != copies {
 				t.Errorf("%d bytes are written; a copy is expected: %v", b.Len(), copies)

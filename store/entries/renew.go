@@ -1,13 +1,12 @@
 package entries
 
 import (
-	"github.com/cockroachdb/pebble/v2"
-
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
 // RenewTo lets change rewrite live bytes of an entry in place, and adds the entry to a batch if any changed. Offsets and the entry's length stay the same.
-func (s *Store) RenewTo(b *pebble.Batch, index uint64, spans []oplog.Span, change func([]byte) (changed bool)) (changed bool, err error) {
+func (s *Store) RenewTo(b *store.Batch, index uint64, spans []oplog.Span, change func([]byte) (changed bool)) (changed bool, err error) {
 	e, err := s.Get(index)
 	if err != nil {
 		return false, err
@@ -24,7 +23,7 @@ func (s *Store) RenewTo(b *pebble.Batch, index uint64, spans []oplog.Span, chang
 		changed = change(data) || changed
 	}
 	if changed {
-		s.AppendTo(b, &e)
+		s.replace(b, &e)
 	}
 	return changed, nil
 }

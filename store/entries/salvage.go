@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/keys"
 )
 
@@ -22,7 +21,7 @@ type Remains struct {
 // reached a gap. Remains without an index represent any number of entries that cannot be found.
 func (s *Store) Salvage(from uint64, visit func(Remains) bool) error {
 	lower, upper := s.generation.Entries(from, ^uint64(0))
-	scan := store.NewScan(s.store.DB, lower, upper)
+	scan := s.store.NewScan(s.store.DB, lower, upper)
 	defer scan.Close()
 	for {
 		key, value, err := scan.Next()

@@ -5,8 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
-
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/keys"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -16,9 +15,9 @@ func TestSalvageGivesWhatIsThere(t *testing.T) {
 	s, other := open(t)
 	all := s.fill(1, 6, 3, 2000)
 	other.fill(1, 6, 3, 100)
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		must(t, second(s.PackTo(b, 2, 3, []oplog.Span{{Index: 3, Offset: 10, Length: 30}, {Index: 3, Offset: 500, Length: 20}})))
-		must(t, b.Set(keys.Generation{Group: s.group}.Entry(nil, 5), []byte("short"), nil))
+		b.Set(keys.Generation{Group: s.group}.Entry(nil, 5), []byte("short"))
 	})
 	var indexes []uint64
 	must(t, s.Salvage(0, func(r Remains) bool {

@@ -109,7 +109,7 @@ func (s *Store) headIn(r pebble.Reader) (h Head, ok bool, err error) {
 // WriteSnapshot writes a snapshot part by part, and adds to a batch the writes that make it replace the earlier ones. state writes the
 // content to the writer it is given. The parts are not synced, and nothing refers to them yet: they are on the disk when the batch is. If
 // the process ends before that, the old snapshot stays valid, and the next one removes the leftover parts.
-func (s *Store) WriteSnapshot(b *pebble.Batch, h *Head, state func(io.Writer) error) error {
+func (s *Store) WriteSnapshot(b *store.Batch, h *Head, state func(io.Writer) error) error {
 	w := &partWriter{store: s, index: h.Index, size: cmp.Or(s.PartBytes, partSize)}
 	if err := state(w); err != nil {
 		return err
@@ -119,7 +119,7 @@ func (s *Store) WriteSnapshot(b *pebble.Batch, h *Head, state func(io.Writer) er
 	h.Generation = s.generation.Number
 	from, _ := s.generation.Snapshot(0)
 	to, _ := s.generation.Snapshot(h.Index)
-	mustAdd(b.DeleteRange(from, to, nil))
+	b.DeleteRange(from, to)
 	s.PlaceTo(b, h)
 	return nil
 }
@@ -150,7 +150,7 @@ func (w *partWriter) flush() {
 		return
 	}
 	b := w.store.NewBatch()
-	setLong(b, w.store.generation.SnapshotPart(w.index, w.parts), w.data)
+	b.Set(w.store.generation.SnapshotPart(w.index, w.parts), w.data)
 	w.store.store.CommitLazily(b)
 	w.data = w.data[:0]
 	w.parts++

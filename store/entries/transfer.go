@@ -43,12 +43,12 @@ type View struct {
 	// Skip is asked when the entries from <= index < to cannot be read. If it returns nil, Send leaves them out. Unset, damage ends Send.
 	Skip    func(from, to uint64, damage error) error
 	entries *Store
-	at      *pebble.Snapshot
+	at      *store.Snapshot
 }
 
 // View returns a view of the group's current state; ok is false while it has no snapshot. The view must be closed.
 func (s *Store) View() (v *View, ok bool, err error) {
-	v = &View{at: s.store.DB.NewSnapshot()}
+	v = &View{at: s.store.Snapshot()}
 	head, ok, err := s.headIn(v.at)
 	if err != nil || !ok {
 		return nil, false, errors.Join(err, v.at.Close())
@@ -91,7 +91,7 @@ func (v *View) Send(w io.Writer) error {
 
 func (v *View) sendEntries(s *sender) error {
 	lower, upper := v.entries.generation.Entries(0, v.Head.Index+1)
-	scan := store.NewScan(v.at, lower, upper)
+	scan := v.entries.store.NewScan(v.at, lower, upper)
 	defer scan.Close()
 	for from := uint64(0); s.err == nil; {
 		index, value, err := v.nextEntry(scan, from)
@@ -130,7 +130,7 @@ func (v *View) nextEntry(scan *store.Scan, from uint64) (index uint64, value []b
 
 // CheckTail reads the entries after the newest snapshot, or all if there is none, and writes their stored values to w.
 func (s *Store) CheckTail(w io.Writer) error {
-	at := s.store.DB.NewSnapshot()
+	at := s.store.Snapshot()
 	defer func() { _ = at.Close() }() // read only
 	head, _, err := s.headIn(at)
 	if err != nil {
@@ -138,7 +138,7 @@ func (s *Store) CheckTail(w io.Writer) error {
 	}
 	return s.explain(s.InGeneration(head.Generation).iterate(at, head.Index+1, ^uint64(0), func(it *pebble.Iterator) error {
 		for ok := it.First(); ok; ok = it.Next() {
-			_, value, err := entryAt(it)
+			_, value, err := s.entryAt(at, it)
 			if err == nil {
 				_, err = w.Write(value)
 			}
@@ -176,7 +176,7 @@ func (s *Store) Take(r io.Reader, proceed func() error) (Head, error) {
 	t := &receiver{r: bufio.NewReaderSize(r, 64<<10), sum: crc32.New(castagnoli), into: s, proceed: proceed}
 	err := t.run()
 	if err != nil && t.batch != nil {
-		err = errors.Join(err, t.batch.Close())
+		t.batch.Close()
 	}
 	if err == nil {
 		err = errors.Join(t.flush(), t.atEnd())
@@ -193,7 +193,7 @@ type receiver struct {
 	sum     hash.Hash32
 	into    *Store
 	proceed func() error
-	batch   *pebble.Batch
+	batch   *store.Batch
 	head    Head
 	parts   uint32
 	last    uint64 // index of the last entry
@@ -267,17 +267,18 @@ func (t *receiver) record() ([]byte, error) {
 	return t.read(int(n))
 }
 
-func (t *receiver) set(key, value []byte) {
+// write returns the pending batch.
+func (t *receiver) write() *store.Batch {
 	if t.batch == nil {
 		t.batch = t.into.NewBatch()
 	}
-	setLong(t.batch, key, value)
+	return t.batch
 }
 
 func (t *receiver) takePart() error {
 	data, err := t.record()
 	if err == nil {
-		t.set(t.into.generation.SnapshotPart(t.head.Index, t.parts), data)
+		t.write().Set(t.into.generation.SnapshotPart(t.head.Index, t.parts), data)
 		t.parts++
 	}
 	return err
@@ -302,7 +303,7 @@ func (t *receiver) takeEntry() error {
 	}
 	t.last = index
 	list[t.segment].Bytes += int64(Footprint(len(value) - entryHead))
-	t.set(t.into.generation.Entry(nil, index), value)
+	t.write().SetEntry(t.into.generation.Entry(nil, index), value[:entryHead], value[entryHead:])
 	return nil
 }
 
@@ -345,6 +346,6 @@ func (t *receiver) atEnd() error {
 }
 
 // PlaceTo adds to a batch the head that makes a written snapshot the newest. Other generations become obsolete.
-func (s *Store) PlaceTo(b *pebble.Batch, head *Head) {
-	mustAdd(b.Set(keys.SnapshotHead(s.group), head.append(nil), nil))
+func (s *Store) PlaceTo(b *store.Batch, head *Head) {
+	b.Set(keys.SnapshotHead(s.group), head.append(nil))
 }

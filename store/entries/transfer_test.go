@@ -9,8 +9,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/keys"
 	"github.com/warrenmq/warren/store/oplog"
@@ -22,13 +20,13 @@ func onTheWay(t *testing.T, s *Store) (sent []byte, data map[uint64][]byte) {
 	data = s.fill(1, 9, 1, 2000)
 	s.PartBytes = 100
 	head := Head{Index: 7, Term: 1, Time: 42, Conf: []byte("members"), Segments: []Segment{{First: 1, Last: 4}, {First: 5, Last: 8}}}
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		must(t, s.WriteSnapshot(b, &head, func(w io.Writer) error {
 			_, err := w.Write(bytes.Repeat([]byte("state"), 50))
 			return err
 		}))
 	})
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		s.TruncateTo(b, 1, 1)
 		if _, err := s.PackTo(b, 2, 4, []oplog.Span{{Index: 3, Offset: 10, Length: 20}}); err != nil {
 			t.Fatal(err)
@@ -62,7 +60,7 @@ func TestAGroupArrivesAsItWasSent(t *testing.T) {
 	if e, err := other.Current().Get(2); err != nil || !bytes.Equal(e.Data, own[2]) {
 		t.Error(e, err)
 	}
-	other.write(func(b *pebble.Batch) { into.PlaceTo(b, &head) })
+	other.write(func(b *store.Batch) { into.PlaceTo(b, &head) })
 	got, ok, err := other.SnapshotHead()
 	if err != nil || !ok || got.Index != 7 || got.Term != 1 || got.Time != 42 || string(got.Conf) != "members" || got.Generation != 1 {
 		t.Fatalf("%+v %v %v", got, ok, err)
@@ -146,7 +144,7 @@ func TestADroppedGroupKeepsItsPromises(t *testing.T) {
 	_, err := s.InGeneration(3).Take(bytes.NewReader(sent), goOn)
 	must(t, err)
 	other.fill(1, 3, 1, 50)
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		s.SetHardState(b, HardState{Term: 5, Vote: 2, Commit: 9})
 		s.SetBeginning(b, Beginning{Voters: []uint64{1, 2, 1 << 40}})
 		s.SetEra(b, 3)
@@ -154,7 +152,7 @@ func TestADroppedGroupKeepsItsPromises(t *testing.T) {
 	if how, ok, err := s.Beginning(); !ok || err != nil || !slices.Equal(how.Voters, []uint64{1, 2, 1 << 40}) {
 		t.Error(how, ok, err)
 	}
-	s.write(func(b *pebble.Batch) { must(t, s.DropTo(b)) })
+	s.write(func(b *store.Batch) { must(t, s.DropTo(b)) })
 	if h, ok, err := s.HardState(); h != (HardState{Term: 5, Vote: 2}) || !ok || err != nil {
 		t.Error(h, ok, err)
 	}
@@ -187,11 +185,11 @@ func TestWhereAGroupLiesIsFoundWithoutItsSnapshot(t *testing.T) {
 		t.Error(got)
 	}
 	s.InGeneration(6).fill(1, 3, 1, 10)
-	s.write(func(b *pebble.Batch) { s.PlaceTo(b, &Head{Index: 3, Generation: 6}) })
+	s.write(func(b *store.Batch) { s.PlaceTo(b, &Head{Index: 3, Generation: 6}) })
 	if got := s.Current().Generation(); got != 6 {
 		t.Error(got)
 	}
-	s.write(func(b *pebble.Batch) { must(t, b.Set(keys.SnapshotHead(7), []byte("?"), nil)) })
+	s.write(func(b *store.Batch) { b.Set(keys.SnapshotHead(7), []byte("?")) })
 	if got := s.Current().Generation(); got != 6 {
 		t.Error(got)
 	}
@@ -209,7 +207,7 @@ func withDamagedBlock(t *testing.T, count uint64, percent int) *Store {
 	must(t, err)
 	s := New(db, 7)
 	s.fill(1, count, 1, 50)
-	s.write(func(b *pebble.Batch) {
+	s.write(func(b *store.Batch) {
 		must(t, s.WriteSnapshot(b, &Head{Index: count, Term: 1, Segments: []Segment{{First: 1, Last: count}}}, func(io.Writer) error { return nil }))
 	})
 	must(t, errors.Join(db.DB.Flush(), db.Close()))

@@ -9,12 +9,13 @@
 //	n                                 identity of the node, JSON
 //	M                                 revision of the newest metadata transaction, 8 bytes
 //	m NAME                            a metadata pair: revision of its last change, 8 bytes, then the value
+//	f FILE(8) ENTRY                   which entries may refer to a file of the value log: see store.extent. ENTRY is their key without the index
 //	g GROUP(8) h                      raft hard state: term, vote, commit, 8 bytes each
 //	g GROUP(8) s                      newest snapshot: see entries.Head
 //	g GROUP(8) c                      how the group began here: see entries.Beginning
 //	g GROUP(8) r                      era of this copy, 8 bytes; absent in the first era: see entries.Store.Era
 //	g GROUP(8) S INDEX(8) PART(4)     a part of the snapshot taken at INDEX
-//	g GROUP(8) e INDEX(8)             a log entry: see entries
+//	g GROUP(8) e INDEX(8)             a log entry: see entries. The data of a long one is in the value log: see store.refMarker
 //	g GROUP(8) x GEN(8) S INDEX(8) PART(4)
 //	g GROUP(8) x GEN(8) e INDEX(8)    the same in a later generation, begun by a snapshot from another member
 //
@@ -22,8 +23,8 @@
 //
 // Package format lists the format versions. Version 1 had no packed entries.
 //
-// In addition to Pebble's files the directory holds SyncedFile, which records up to which write the write-ahead log was synced: see
-// store.syncedMark. While files are being set aside it also holds setting-aside.json, which lists them: see store.SetAside.
+// In addition to Pebble's files the directory holds those of package values, and SyncedFile, which records up to which write the write-ahead
+// log was synced: see store.syncedMark. While files are being set aside it also holds setting-aside.json, which lists them: see store.SetAside.
 package keys
 
 import (
@@ -52,6 +53,7 @@ var (
 )
 
 const (
+	extentPrefix  = 'f'
 	groupPrefix   = 'g'
 	hardState     = 'h'
 	snapshotHead  = 's'
@@ -161,6 +163,39 @@ func EntryIndex(key []byte) (uint64, error) {
 	}
 	return binary.BigEndian.Uint64(key[at+1:]), nil
 }
+
+// IsEntry reports whether a key is that of a log entry.
+func IsEntry(key []byte) bool {
+	_, err := EntryIndex(key)
+	return err == nil
+}
+
+// SplitEntry returns what the key of an entry shares with the others of its generation, and its index.
+func SplitEntry(key []byte) (prefix []byte, index uint64) {
+	at := len(key) - 8
+	return key[:at:at], binary.BigEndian.Uint64(key[at:])
+}
+
+// EntryOf undoes SplitEntry.
+func EntryOf(prefix []byte, index uint64) []byte {
+	return binary.BigEndian.AppendUint64(prefix[:len(prefix):len(prefix)], index)
+}
+
+// Extent is the key of the entries with a prefix that may refer to a file of the value log.
+func Extent(file uint64, prefix []byte) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte{extentPrefix}, file), prefix...)
+}
+
+// ParseExtent undoes Extent.
+func ParseExtent(key []byte) (file uint64, prefix []byte, ok bool) {
+	if len(key) < 9 || key[0] != extentPrefix || !IsEntry(EntryOf(key[9:], 0)) {
+		return 0, nil, false
+	}
+	return binary.BigEndian.Uint64(key[1:]), key[9:], true
+}
+
+// Extents returns the bounds of the keys of all extents.
+func Extents() (from, to []byte) { return []byte{extentPrefix}, []byte{extentPrefix + 1} }
 
 // NextGroup returns the group that a key belongs to, and the key at which to look for the next group; ok is false if it belongs to none.
 func NextGroup(key []byte) (id uint64, next []byte, ok bool) {

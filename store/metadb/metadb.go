@@ -67,28 +67,19 @@ func load(ctx context.Context, s *store.Store) (pairs []meta.KV, revision int64,
 
 // persist writes a transaction. It is called in the order of the revisions.
 func (d *DB) persist(revision int64, ops []meta.Op, durable func(error)) {
-	b := d.store.DB.NewBatch()
+	b := d.store.NewBatch()
 	for _, op := range ops {
 		if op.Delete {
-			must(b.Delete(keys.Meta(op.Key), nil))
+			b.Delete(keys.Meta(op.Key))
 			continue
 		}
 		value := binary.LittleEndian.AppendUint64(make([]byte, 0, 8+len(op.Value)), uint64(revision))
-		must(b.Set(keys.Meta(op.Key), append(value, op.Value...), nil))
+		b.Set(keys.Meta(op.Key), append(value, op.Value...))
 	}
-	must(b.Set(keys.MetaRevision, binary.LittleEndian.AppendUint64(nil, uint64(revision)), nil))
+	b.Set(keys.MetaRevision, binary.LittleEndian.AppendUint64(nil, uint64(revision)))
 	d.store.Commit(b, func() {
 		if durable != nil {
 			durable(nil)
 		}
 	})
 }
-
-// must panics on an error from adding to a batch in memory, which cannot fail.
-func must(err error) {
-	if err != nil {
-		bug("%v", err)
-	}
-}
-
-func bug(format string, values ...any) { panic("metadb: " + fmt.Sprintf(format, values...)) }

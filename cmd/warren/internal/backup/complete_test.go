@@ -53,8 +53,9 @@ func TestAFileThatLacksAWholeBlockIsDamaged(t *testing.T) {
 func TestASourceAdmitsThatItHasWrittenTooSoon(t *testing.T) {
 	s, err := store.Open(t.TempDir(), store.Options{})
 	must(t, err)
-	source, b := &Source{Store: s}, s.DB.NewBatch()
-	must(t, errors.Join(b.Set([]byte("x"), nil, nil), source.Hold("b", time.Millisecond)))
+	source, b := &Source{Store: s}, s.NewBatch()
+	b.Set([]byte("x"), nil)
+	must(t, source.Hold("b", time.Millisecond))
 	s.CommitAndWait(b)
 	if held, err := source.LetGo("b"); held || err != nil {
 		t.Error(held, err)

@@ -168,10 +168,8 @@ func TestASourceShowsOneMoment(t *testing.T) {
 		t.Fatal(err)
 	}
 	set := func(value byte) {
-		b := s.DB.NewBatch()
-		if err := b.Set(keys.Meta("x"), append(binary.LittleEndian.AppendUint64(nil, 1), value), nil); err != nil {
-			t.Error(err)
-		}
+		b := s.NewBatch()
+		b.Set(keys.Meta("x"), append(binary.LittleEndian.AppendUint64(nil, 1), value))
 		done := make(chan struct{})
 		s.Commit(b, func() { close(done) })
 		<-done

@@ -220,7 +220,7 @@ func (f *filler) take(b *block) error {
 	default:
 		return fmt.Errorf("%w: a block of kind %q", ErrDamaged, b.kind)
 	}
-	batch := f.store.DB.NewBatch()
+	batch := f.store.NewBatch()
 	err := b.pairs(func(key, value []byte) error {
 		if id, _, ok := keys.NextGroup(key); b.kind == kindGroup && (!ok || id != b.group) || len(key) == 0 {
 			return fmt.Errorf("%w: a key of another group", ErrDamaged)
@@ -232,10 +232,12 @@ func (f *filler) take(b *block) error {
 			f.revision = max(f.revision, binary.LittleEndian.Uint64(value))
 			value = append(value[:8:8], topology.Restored(keys.MetaName(key), value[8:])...)
 		}
-		return batch.Set(key, value, nil)
+		batch.Set(key, value)
+		return nil
 	})
 	if err != nil {
-		return errors.Join(err, batch.Close())
+		batch.Close()
+		return err
 	}
 	f.store.CommitLazily(batch)
 	return nil
@@ -243,17 +245,15 @@ func (f *filler) take(b *block) error {
 
 // resetIdentity gives the broker a new cluster ID, and a life after all sessions of the broker that was copied.
 func (f *filler) resetIdentity() error {
-	b := f.store.DB.NewBatch()
-	err := errors.Join(b.Set(keys.Life, binary.LittleEndian.AppendUint64(nil, f.result.Mark), nil),
-		b.Set(keys.MetaRevision, binary.LittleEndian.AppendUint64(nil, f.revision), nil))
-	if err != nil {
-		return err
-	}
+	b := f.store.NewBatch()
+	b.Set(keys.Life, binary.LittleEndian.AppendUint64(nil, f.result.Mark))
+	b.Set(keys.MetaRevision, binary.LittleEndian.AppendUint64(nil, f.revision))
 	name := keys.Meta("global/" + topology.ClusterID)
 	value, there, err := f.store.Get(name)
 	if there {
-		own, failed := json.Marshal(topology.RandomName("rabbitmq-cluster-id-"))
-		err = errors.Join(failed, b.Set(name, append(value[:8:8], own...), nil))
+		var own []byte
+		own, err = json.Marshal(topology.RandomName("rabbitmq-cluster-id-"))
+		b.Set(name, append(value[:8:8], own...))
 	}
 	if err != nil {
 		return err

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/entries"
@@ -39,7 +37,7 @@ type Source struct {
 type activeBackup struct {
 	mu      sync.Mutex // guards what follows
 	letGo   func() bool
-	at      *pebble.Snapshot
+	at      *store.Snapshot
 	pairs   []meta.KV // of a cluster
 	reading *reading
 	idle    *time.Timer
@@ -132,7 +130,7 @@ func (s *Source) Take(name string) (shown Shown, err error) {
 		if t.at != nil {
 			return errors.New("it was taken before")
 		}
-		t.at = s.Store.DB.NewSnapshot()
+		t.at = s.Store.Snapshot()
 		shown.Node, shown.Format, shown.AllAlive = s.Node, s.Store.Format(), s.AllAlive != nil && s.AllAlive()
 		var err error
 		if shown.Mark, err = store.MarkIn(t.at); err != nil {
@@ -244,14 +242,15 @@ func (s *Source) Read(name string, group uint64) (blocks []byte, err error) {
 // reading iterates over a sequence of key ranges.
 type reading struct {
 	group  uint64
-	at     *pebble.Snapshot
+	store  *store.Store
+	at     *store.Snapshot
 	bounds [][2][]byte
 	scan   *store.Scan
 	pairs  []meta.KV // used instead of key ranges
 }
 
 func (s *Source) read(t *activeBackup, group uint64) (*reading, error) {
-	r := &reading{group: group, at: t.at}
+	r := &reading{group: group, store: s.Store, at: t.at}
 	switch {
 	case group != 0:
 		x, err := entries.New(s.Store, group).Extent(t.at)
@@ -313,7 +312,7 @@ func (r *reading) pair() (key, value []byte, err error) {
 	}
 	for ; len(r.bounds) > 0; r.bounds = r.bounds[1:] {
 		if r.scan == nil {
-			r.scan = store.NewScan(r.at, r.bounds[0][0], r.bounds[0][1])
+			r.scan = r.store.NewScan(r.at, r.bounds[0][0], r.bounds[0][1])
 		}
 		if key, value, err = r.scan.Next(); key != nil || err != nil {
 			return key, value, err
