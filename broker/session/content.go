@@ -312,7 +312,7 @@ func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 		r.refuse(asRefusal(err), protocol.BasicPublishID)
 		return
 	}
-	r.published.add(route, len(m.Props)+len(m.Body))
+	r.published.add(route, len(m.Props)+len(m.Body), c.confirm)
 	if len(route.Groups) > 1 && c.confirm {
 		groups := make([]uint64, len(route.Groups))
 		for i := range groups {

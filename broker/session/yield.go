@@ -14,10 +14,13 @@ import (
 // bursts: a publisher still gets about 100 MB a second, however slow the consumers are.
 //
 // On a durable queue publishers slow the consumers instead, whose acks queue in the log behind all publishes in flight. So while such a
-// queue has consumers and a backlog, a publisher lets the log catch up after every yieldEvery bytes.
+// queue has consumers and a backlog, a publisher lets the log catch up after every yieldEvery bytes. One without confirms has nothing
+// else to keep it back, and pauses as above while the backlog is short: fast consumers then stay within the log's cache, and slow ones do
+// not hold it up for long.
 const (
 	yieldEvery   = 1 << 20 // bytes published between two checks of a queue
 	yieldBacklog = 4 << 20 // bytes ready
+	shortBacklog = 64 << 20
 	yieldPause   = time.Millisecond
 	yieldMax     = 10 * time.Millisecond
 )
@@ -26,18 +29,25 @@ const (
 type published struct {
 	messages, bytes uint64
 	route           *routing.Route // of the last message; its first queue is the one checked
+	confirm         bool           // that message is to be confirmed
 }
 
-func (p *published) add(route *routing.Route, bytes int) {
-	p.messages, p.bytes, p.route = p.messages+1, p.bytes+uint64(bytes)+queue.DeliveryOverhead, route
+func (p *published) add(route *routing.Route, bytes int, confirm bool) {
+	p.messages, p.bytes, p.route, p.confirm = p.messages+1, p.bytes+uint64(bytes)+queue.DeliveryOverhead, route, confirm
 }
 
-// backlog caches whether the durable queue that a connection publishes to had a backlog when last checked.
-type backlog struct{ asking, there atomic.Bool }
+// backlog caches the backlog of the durable queue that a connection publishes to, as it was when last checked.
+type backlog struct {
+	asking atomic.Bool
+	bytes  atomic.Uint64
+}
 
-// behind reports whether a queue has consumers and a backlog, assuming messages of this average size.
-func (p *published) behind(c queue.Counts) bool {
-	return c.Consumers > 0 && c.Ready*(p.bytes/p.messages) > yieldBacklog
+// backlog returns the bytes that a queue's consumers are behind, assuming messages of this average size; 0 if it has none.
+func (p *published) backlog(c queue.Counts) uint64 {
+	if c.Consumers == 0 {
+		return 0
+	}
+	return c.Ready * (p.bytes / p.messages)
 }
 
 // yield lets consumers catch up.
@@ -53,16 +63,20 @@ func (r *reader) yield() {
 	}
 }
 
-// yieldLog waits, for at most yieldMax, until nothing is in flight to a queue that had a backlog. It does not wait for fresh counts, since
-// the leader may be remote.
+// yieldLog waits, for at most yieldMax, until nothing is in flight to a queue that had a backlog. Whether it has one is not waited for,
+// since the leader may be remote.
 func (r *reader) yieldLog(q *topology.Queue, p *published) {
 	if r.backlog.asking.CompareAndSwap(false, true) {
 		r.env.Groups.Counts(q.Group, queue.ID(q.ID), func(c queue.Counts, _ bool) {
-			r.backlog.there.Store(p.behind(c))
+			r.backlog.bytes.Store(p.backlog(c))
 			r.backlog.asking.Store(false)
 		})
 	}
-	if !r.backlog.there.Load() {
+	switch bytes := r.backlog.bytes.Load(); {
+	case bytes <= yieldBacklog:
+		return
+	case bytes <= shortBacklog && !p.confirm:
+		r.yieldTime(q, p)
 		return
 	}
 	late, applied := time.NewTimer(yieldMax), make(chan struct{})
@@ -84,7 +98,7 @@ func (r *reader) yieldTime(q *topology.Queue, p *published) {
 	for ask(); ; {
 		select {
 		case c := <-counts:
-			if !p.behind(c) {
+			if p.backlog(c) <= yieldBacklog {
 				return
 			}
 			again = time.After(yieldPause)

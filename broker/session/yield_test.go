@@ -8,10 +8,13 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// TestAPublisherYieldsToConsumers of a queue that is not durable, and is not stopped by one that is stuck.
+// TestAPublisherYieldsToConsumers, unless a disk and its confirms keep it back. It is not stopped by one that is stuck.
 func TestAPublisherYieldsToConsumers(t *testing.T) {
 	const messages, size = 200, 100_000
-	for _, c := range []struct{ durable, consumed, yields bool }{{false, true, true}, {false, false, false}, {true, true, false}} {
+	for _, c := range []struct{ durable, confirms, consumed, yields bool }{
+		{false, false, true, true}, {false, true, true, true}, {false, false, false, false},
+		{true, false, true, true}, {true, true, true, false}, {true, false, false, false},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newSilentNode(t)
 			consumer, publisher := n.pipe(0), n.pipe(0)
@@ -21,6 +24,10 @@ func TestAPublisherYieldsToConsumers(t *testing.T) {
 			if c.consumed {
 				consumer.send(1, &protocol.BasicConsume{Queue: "q"})
 				want[*protocol.BasicConsumeOk](consumer)
+			}
+			if c.confirms {
+				publisher.send(1, &protocol.ConfirmSelect{})
+				want[*protocol.ConfirmSelectOk](publisher)
 			}
 			publisher.flood(1, messages, size)
 			synctest.Wait()
@@ -33,6 +40,24 @@ func TestAPublisherYieldsToConsumers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestALongBacklogFillsADurableQueueAtFullSpeed: its consumers will not catch up by a pause.
+func TestALongBacklogFillsADurableQueueAtFullSpeed(t *testing.T) {
+	const size, short = 1 << 20, shortBacklog >> 20
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		consumer, publisher := n.pipe(0), n.pipe(0)
+		consumer.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true}, &protocol.BasicQos{PrefetchCount: 1}, &protocol.BasicConsume{Queue: "q"})
+		want[*protocol.QueueDeclareOk](consumer)
+		want[*protocol.BasicQosOk](consumer)
+		want[*protocol.BasicConsumeOk](consumer)
+		publisher.flood(1, short+30, size)
+		time.Sleep((short + 5) * yieldMax)
+		if ready := n.ready("q"); ready < short+29 {
+			t.Errorf("%d messages are taken", ready)
+		}
+	})
 }
 
 // TestAPublisherHasLessUnderWayWhileConsumersAreBehind, of a durable queue: their acknowledgements would wait for all of it.
@@ -49,6 +74,8 @@ func TestAPublisherHasLessUnderWayWhileConsumersAreBehind(t *testing.T) {
 				consumer.send(1, &protocol.BasicConsume{Queue: "q"})
 				want[*protocol.BasicConsumeOk](consumer)
 			}
+			publisher.send(1, &protocol.ConfirmSelect{})
+			want[*protocol.ConfirmSelectOk](publisher)
 			for range messages {
 				publisher.flood(1, 1, size)
 				synctest.Wait()
