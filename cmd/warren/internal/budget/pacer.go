@@ -19,7 +19,8 @@ const (
 	intervalFactor = 30
 	intervalLeast  = 250 * time.Millisecond
 	intervalMost   = 2 * time.Second
-	// collectorShare of the budget, and collectorMost, bound that headroom.
+	// collectorShare of the budget, and collectorMost, bound that headroom. Beyond collectorUsual it is given only for intervalFactor.
+	collectorUsual = 32 << 20
 	collectorShare = 8
 	collectorMost  = 64 << 20
 	// liveLeast is the minimum live heap that Go assumes.
@@ -38,8 +39,9 @@ type heap struct {
 
 // gcPercent returns how much may be allocated until the collector runs, in percent of the live heap.
 func (h heap) gcPercent(most uint64) int {
-	interval := min(max(intervalFactor*h.cost, intervalLeast), intervalMost)
-	room := max(min(uint64(float64(h.perSecond)*interval.Seconds()), most), min(h.scanned, h.live)/2, h.live/4, liveLeast)
+	allocatedIn := func(interval time.Duration) uint64 { return uint64(float64(h.perSecond) * interval.Seconds()) }
+	earned := max(min(allocatedIn(intervalLeast), collectorUsual), allocatedIn(min(intervalFactor*h.cost, intervalMost)))
+	room := max(min(earned, most), min(h.scanned, h.live)/2, h.live/4, liveLeast)
 	return int(100 * room / max(h.live, liveLeast))
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestTheCollectorHasRoomUnderLoad: for what is allocated in a quarter of a second, or longer if collections are costly, as far as the
+// TestTheCollectorHasRoomUnderLoad: for what is allocated in a quarter of a second, up to 32 MiB; for more if collections are costly, as far as the
 // budget goes; at rest for half of what it has to scan, or a quarter of what lives.
 func TestTheCollectorHasRoomUnderLoad(t *testing.T) {
 	for _, c := range []struct {
@@ -18,9 +18,10 @@ func TestTheCollectorHasRoomUnderLoad(t *testing.T) {
 		{heap{live: 2 << 20}, collectorMost, 100},
 		{heap{live: 80 << 20, scanned: 4 << 20}, collectorMost, 25},
 		{heap{live: 40 << 20, perSecond: 80 << 20}, collectorMost, 50},
-		{heap{live: 20 << 20, perSecond: 160 << 20}, collectorMost, 200},
-		{heap{live: 32 << 20, perSecond: 64 << 30}, collectorMost, 200},
-		{heap{live: 1 << 20, perSecond: 64 << 30}, collectorMost, 1600},
+		{heap{live: 16 << 20, perSecond: 200 << 20, cost: 4 * time.Millisecond}, collectorMost, 200},
+		{heap{live: 16 << 20, perSecond: 400 << 20, cost: 4 * time.Millisecond}, collectorMost, 300},
+		{heap{live: 32 << 20, perSecond: 64 << 30, cost: time.Millisecond}, collectorMost, 200},
+		{heap{live: 1 << 20, perSecond: 64 << 30, cost: time.Millisecond}, collectorMost, 1600},
 		{heap{live: 400 << 20, scanned: 500 << 20, perSecond: 64 << 30}, collectorMost, 50},
 		{heap{live: 64 << 20, perSecond: 64 << 30}, 32 << 20, 50},
 		{heap{live: 40 << 20, perSecond: 80 << 20, cost: 5 * time.Millisecond}, collectorMost, 50},
