@@ -46,6 +46,7 @@ type member struct {
 	drained chan struct{} // Close waits for it
 
 	early         early
+	withheld      [][]byte // data of entries: see withheld.go
 	followed      followed
 	retry         retry
 	electionClock electionClock

@@ -67,6 +67,9 @@ func (m *member) propose() {
 
 // proposeEntry proposes batches as one entry. Raft copies the data, so the buffer is reused immediately.
 func (m *member) proposeEntry(batches []oplog.Batch) error {
+	if m.withholds(batches) {
+		return m.proposeWithheld(batches)
+	}
 	memory := scratch.Get(oplog.EntrySize(batches))
 	defer scratch.Put(memory)
 	return m.raft.Propose(oplog.AppendEntry(memory, m.time.stamp(), batches))

@@ -153,6 +153,7 @@ func (m *member) lead(term uint64) {
 // A new commit index is not: its responses only wait for the writes before it. A commit index that may cover a membership change is synced
 // too, because after a crash a member without it would wait for the vote of a node that is gone.
 func (m *member) append(r *round, message *raftpb.Message) {
+	m.fillWithheld(message.GetEntries())
 	early := m.takeEarly(message)
 	promises := len(message.GetEntries()) > 0 && !early || message.Snapshot != nil
 	if message.Term != nil || message.Vote != nil || message.Commit != nil {
