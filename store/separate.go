@@ -106,6 +106,15 @@ func ValueLen(it *pebble.Iterator) (int, error) {
 	return lazy.Len(), nil
 }
 
+// HeadAt returns the value that an iterator is at or, of an entry in the value log, only its head. It is borrowed until the iterator moves.
+func HeadAt(it *pebble.Iterator) ([]byte, error) {
+	stored, err := it.ValueAndErr()
+	if _, head, ok := parseRef(it.Key(), stored); ok {
+		return head, nil
+	}
+	return stored, Explain(err)
+}
+
 // ValueAt returns the value that an iterator over r is at, which the caller owns. If r is the database itself, an entry that was removed
 // since the iterator was made may yield an ErrDamaged that is also pebble.ErrNotFound.
 func (s *Store) ValueAt(r pebble.Reader, it *pebble.Iterator) ([]byte, error) {

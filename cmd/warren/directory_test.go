@@ -142,14 +142,14 @@ func TestANodeIsRidOfAMissingFile(t *testing.T) {
 	}
 	want := make([]string, 20)
 	for i := range want {
-		want[i] = strings.Repeat(string(rune('a'+i)), 2000)
+		want[i] = strings.Repeat(string(rune('a'+i)), 2000+i/19*longBody)
 		confirmed, err := ch.PublishWithDeferredConfirm("", "q", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte(want[i])})
 		if err != nil || !confirmed.Wait() {
 			t.Fatal("not confirmed", err)
 		}
 	}
 	dir := filepath.Join(c.dir, "n3")
-	for _, file := range []string{"*.blob", "MANIFEST-*", "marker.manifest*", "*.sst"} {
+	for _, file := range []string{"*.values", "*.blob", "MANIFEST-*", "marker.manifest*", "*.sst"} {
 		c.nodes[2].stop()
 		c.begin(2)
 		c.nodes[2].ready() // what was in the log is in tables from now on

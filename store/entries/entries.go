@@ -136,7 +136,11 @@ func (s *Store) lastIn(r pebble.Reader, from uint64) (index, term uint64, ok boo
 		if !it.Last() {
 			return nil
 		}
-		e, _, err := s.entryAt(r, it)
+		head, err := store.HeadAt(it)
+		if err != nil {
+			return err
+		}
+		e, err := parse(it.Key(), head)
 		index, term, ok = e.Index, e.Term, err == nil
 		return err
 	})

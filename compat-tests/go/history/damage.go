@@ -42,11 +42,12 @@ func damagedFile(c *cluster, r *rand.Rand) error {
 	return errors.Join(n.rot(r), c.startAgain(n), c.awaitFullGroups())
 }
 
-// rot flips a bit of a table or blob file, in place.
+// rot flips a bit of a table, a blob file or a file of the value log, in place.
 func (n *node) rot(r *rand.Rand) error {
 	tables, _ := filepath.Glob(filepath.Join(n.dir, "*.sst")) // the patterns are valid
 	blobs, _ := filepath.Glob(filepath.Join(n.dir, "*.blob"))
-	files, which, where, bit := append(tables, blobs...), r.Uint64(), r.Int64(), r.IntN(8)
+	values, _ := filepath.Glob(filepath.Join(n.dir, "*.values"))
+	files, which, where, bit := slices.Concat(tables, blobs, values), r.Uint64(), r.Int64(), r.IntN(8)
 	if len(files) == 0 {
 		return nil
 	}

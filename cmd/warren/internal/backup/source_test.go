@@ -36,9 +36,10 @@ func TestBackupsThatWereKilledSayHowLongTheyAreInTheWay(t *testing.T) {
 	})
 }
 
-// TestABackupGoesOnBehindADamagedBlock: it has every entry that the broker can still read. Small ones lie in tables, others in blobs.
+// TestABackupGoesOnBehindADamagedBlock: it has every entry that the broker can still read. Small ones lie in tables, others in blobs
+// or in the value log.
 func TestABackupGoesOnBehindADamagedBlock(t *testing.T) {
-	for ending, size := range map[string]int{".sst": 64, ".blob": 1000} {
+	for ending, size := range map[string]int{".sst": 64, ".blob": 1000, ".values": 40_000} {
 		t.Run(ending, func(t *testing.T) { copiesWhatIsReadable(t, ending, size) })
 	}
 }
@@ -49,8 +50,9 @@ func copiesWhatIsReadable(t *testing.T, ending string, size int) {
 	s, err := store.Open(dir, store.Options{})
 	must(t, err)
 	log := entries.New(s, 1)
-	b, data, random := log.NewBatch(), make([]byte, size), rand.NewChaCha8([32]byte{})
+	b, random := log.NewBatch(), rand.NewChaCha8([32]byte{})
 	for i := range uint64(count) {
+		data := make([]byte, size)
 		_, _ = random.Read(data) // it never fails
 		log.AppendTo(b, &entries.Entry{Index: i + 1, Term: 1, Data: data})
 	}
