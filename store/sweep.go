@@ -25,12 +25,15 @@ type sweeper struct {
 	urgent    atomic.Bool   // the request comes from FreeSpace
 	dead      []uint64      // files without references
 	deadSince time.Time
-	hurry     bool // an urgent request is being served
+	searched  time.Duration // by the last round
+	hurry     bool          // an urgent request is being served
 }
 
 const (
-	// sweepPause is the least time between two rounds.
+	// sweepPause is the least time between two rounds. An extent may span millions of short entries, so the pause is also sweepRest times as
+	// long as the last round has searched, up to sweepDelay.
 	sweepPause = 20 * time.Millisecond
+	sweepRest  = 8
 	// sweepDelay is how long a file may be dead before it is freed, and must be sparse before it is packed: its rest may be about to die.
 	sweepDelay = time.Second
 	// deadFiles is how many dead files are worth a flush without that delay.
@@ -70,19 +73,20 @@ func (s *Store) sweep() {
 		select {
 		case <-s.reclaimer.ctx.Done():
 			return
-		case <-time.After(sweepPause):
+		case <-time.After(min(max(sweepPause, sweepRest*s.sweeper.searched), sweepDelay)):
 		}
 	}
 }
 
 // sweepRound frees what is due. It reports whether more is due already, or will be without a request.
 func (s *Store) sweepRound() (busy, waits bool, err error) {
-	w, now := &s.sweeper, s.disk.now()
+	w, now, began := &s.sweeper, s.disk.now(), time.Now()
 	w.hurry = w.urgent.Swap(false) || w.hurry
 	if err := s.markChanged(now); err != nil {
 		return false, false, err
 	}
 	sparse, young := s.sparseFiles(now)
+	w.searched = time.Since(began)
 	dead := len(w.dead) - w.pinnedDead(s.valueFiles.pinned())
 	if len(sparse) > 0 || dead >= deadFiles || dead > 0 && (w.hurry || now.Sub(w.deadSince) >= sweepDelay) {
 		if dead, err = 0, s.free(sparse); err != nil {

@@ -59,7 +59,7 @@ type Description struct {
 // Formats describes the formats in order.
 var Formats = []Description{
 	{V2, "the first release", "what the first release writes"},
-	{V3, "December 2026", "queues remember what they have refused, and say the same when they are asked again; what comes out of order is flagged; what readers of a stream hold outlives its retention; time without a broker does not count for unused classic queues; durable queues whose consumers end with their node stay; what users use can be counted; names for direct replies say their vhost; queues have jobs that move messages; no dead letter is taken for a copy of another, or passed on twice; vhosts can be encrypted; exchanges that are not durable outlive a restart; automatic acknowledgement loses nothing with a leader, or to a rate limit; consumers of a single broker do not wait for its disk; policies and permissions take all of PCRE's syntax"},
+	{V3, "December 2026", "queues remember what they have refused, and say the same when they are asked again; what comes out of order is flagged; what readers of a stream hold outlives its retention; time without a broker does not count for unused classic queues; durable queues whose consumers end with their node stay; what users use can be counted; names for direct replies say their vhost; queues have jobs that move messages; no dead letter is taken for a copy of another, or passed on twice; vhosts can be encrypted; exchanges that are not durable outlive a restart; automatic acknowledgement loses nothing with a leader, or to a rate limit; consumers of a single broker do not wait for its disk; policies and permissions take all of PCRE's syntax; large messages are written once"},
 }
 
 // Needs names the first release that knows a format.
