@@ -374,9 +374,9 @@ func (s *Store) Close() error {
 	close(s.pending)
 	s.syncing.Wait()
 	s.reclaimer.close()
-	err := errors.Join(s.shortenLog(), s.DB.Close())
+	err := errors.Join(s.dropDeadValues(), s.shortenLog(), s.DB.Close())
 	if err == nil && !s.readOnly && !s.failure.failed.Load() {
-		err = errors.Join(dropSpareLogs(s.disk.FS, s.dir), s.dropDeadValues())
+		err = dropSpareLogs(s.disk.FS, s.dir)
 	}
 	err = errors.Join(err, s.values.Close())
 	if s.synced != nil {
@@ -386,14 +386,14 @@ func (s *Store) Close() error {
 }
 
 // replayMax is how much of the write-ahead log a clean shutdown leaves for the next start to replay.
-const replayMax = 4 << 20
+const replayMax = 256 << 10
 
-// shortenLog flushes a long write-ahead log into tables. The next start would do the same, after reading it twice, while clients wait.
+// shortenLog flushes a long write-ahead log into tables, if there is room. The next start would do the same, after reading it twice, while clients wait.
 func (s *Store) shortenLog() error {
 	switch {
 	case s.readOnly || s.failure.failed.Load():
 		return nil
-	case s.DB.Metrics().WAL.Size <= replayMax:
+	case s.DB.Metrics().WAL.Size <= replayMax, !s.mayCompact(s.disk.free()):
 		return s.checkIdleLog()
 	}
 	return s.DB.Flush()

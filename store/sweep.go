@@ -286,8 +286,16 @@ func (s *Store) pack(f *valueFile, live []values.Ref) error {
 	return err
 }
 
-// dropDeadValues removes the spare files of a store that is being closed. The next start would, while clients wait for its syncs.
+// dropDeadValues removes the dead and spare files of a store that is being closed. The next start would, while clients wait for its syncs.
 func (s *Store) dropDeadValues() error {
+	if s.readOnly || s.failure.failed.Load() {
+		return nil
+	}
+	if len(s.sweeper.dead) > 0 {
+		if err := s.free(nil); err != nil {
+			return err
+		}
+	}
 	_, err := s.values.Purge(false)
 	return err
 }

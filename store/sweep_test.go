@@ -1,0 +1,267 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/warrenmq/warren/store/keys"
+)
+
+// history is a store that is changed at random, and every state that it has had.
+type history struct {
+	*Store
+	random *rand.Rand
+	next   [2]uint64 // by group
+
+	mu     sync.Mutex
+	states []map[string]string
+	synced int // the newest state that was reported as on the disk
+}
+
+func (h *history) newest() map[string]string { return h.states[len(h.states)-1] }
+
+// change commits a batch as a log would: it appends, frees old entries, packs single ones, and replaces its end.
+func (h *history) change() {
+	b, state := h.NewBatch(), maps.Clone(h.newest())
+	write := func(key []byte, set func(key, head, data []byte)) {
+		value := entryValue(h.random.Uint64N(1e6), []int{10, smallLong, 3 << 10, 20 << 10}[h.random.IntN(7)/2])
+		set(key, value[:1], value[1:])
+		state[string(key)] = string(value)
+	}
+	for range 1 + h.random.IntN(4) {
+		group := h.random.Uint64N(2)
+		some := h.next[group] - min(h.next[group], h.random.Uint64N(20))
+		key := entryKey(group, some)
+		switch _, there := state[string(key)]; h.random.IntN(12) {
+		case 0:
+			b.DeleteRange(entryKey(group, some/2), key)
+			maps.DeleteFunc(state, func(k, _ string) bool { return string(entryKey(group, some/2)) <= k && k < string(key) })
+		case 1:
+			b.DeleteRange(key, entryKey(group, h.next[group]+1))
+			maps.DeleteFunc(state, func(k, _ string) bool { return string(key) <= k && k < string(entryKey(group+1, 0)) })
+			h.next[group] = some
+		case 2, 3:
+			b.Delete(key)
+			delete(state, string(key))
+		case 4:
+			if there {
+				write(key, b.ReplaceEntry)
+			}
+		default:
+			write(entryKey(group, h.next[group]), b.SetEntry)
+			h.next[group]++
+		}
+	}
+	h.mu.Lock()
+	h.states = append(h.states, state)
+	h.mu.Unlock()
+	if h.random.IntN(2) == 0 || b.Empty() {
+		h.CommitLazily(b)
+		return
+	}
+	h.CommitAndWait(b)
+	h.mu.Lock()
+	h.synced = len(h.states) - 1
+	h.mu.Unlock()
+}
+
+// run makes changes, and sweeps in between.
+func (h *history) run(t *testing.T, changes int, between func()) {
+	for range changes {
+		h.change()
+		h.sweeper.urgent.Store(h.random.IntN(8) == 0)
+		if h.random.IntN(3) == 0 {
+			_, _, err := h.sweepRound()
+			must(t, err)
+		}
+		between()
+	}
+}
+
+// crash is what a crash has left, and the states that it may hold.
+type crash struct {
+	fs     *vfs.MemFS
+	states []map[string]string
+}
+
+// check opens what was left. Its entries are one of the states, also after all else was freed.
+func (c crash) check(t *testing.T) {
+	t.Helper()
+	o := smallOptions(t, c.fs)
+	o.Stuck = func(err error) { t.Error(err) }
+	s, err := Open("data", o)
+	must(t, err)
+	defer func() { must(t, s.Close()) }()
+	s.sweepAll(t)
+	got, err := s.entriesIn(s.DB)
+	if err != nil || !slices.ContainsFunc(c.states, func(state map[string]string) bool { return maps.Equal(state, got) }) {
+		t.Fatalf("%d entries, which are none of %d states: %v", len(got), len(c.states), err)
+	}
+}
+
+// withoutItsLog returns the crash of a directory that has also lost its write-ahead log, and is told to go on without.
+func (c crash) withoutItsLog(t *testing.T, all []map[string]string) crash {
+	fs := copyOf(c.fs)
+	for _, name := range append(filesOf(t, fs, ".log"), filesOf(t, fs, keys.SyncedFile)...) {
+		must(t, fs.Remove(name))
+	}
+	return crash{fs, all}
+}
+
+// TestNoCrashLosesALongEntry, at whichever write of a commit, a flush, a removal or a packing it comes.
+func TestNoCrashLosesALongEntry(t *testing.T) {
+	seeds := uint64(12)
+	if testing.Short() {
+		seeds = 3
+	}
+	for seed := range seeds {
+		disk, chance := vfs.NewCrashableMem(), rand.New(rand.NewPCG(seed, 2))
+		h := &history{random: rand.New(rand.NewPCG(seed, 1)), states: []map[string]string{{}}}
+		var crashes []crash
+		var opened atomic.Bool
+		h.Store = openSmall(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			if opened.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && chance.IntN(30) == 0 {
+				left := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * chance.IntN(3), RNG: chance})
+				crashes = append(crashes, crash{left, h.states[h.synced:]})
+			}
+			return nil
+		})))
+		opened.Store(true)
+		h.run(t, 150, func() {})
+		must(t, h.Close())
+		for _, c := range crashes {
+			c.withoutItsLog(t, h.states).check(t)
+			c.check(t)
+		}
+	}
+}
+
+// TestSnapshotsAndCopiesKeepTheirLongEntries while the store frees them. Afterwards the files hold little more than what lives.
+func TestSnapshotsAndCopiesKeepTheirLongEntries(t *testing.T) {
+	for seed := range uint64(3) {
+		fs := vfs.NewMem()
+		h := &history{Store: openSmall(t, fs), random: rand.New(rand.NewPCG(seed, 1)), states: []map[string]string{{}}}
+		var at *Snapshot
+		var then map[string]string
+		copies := map[string]map[string]string{}
+		h.run(t, 300, func() {
+			switch step := len(h.states); step % 50 {
+			case 10:
+				at, then = h.Snapshot(), h.newest()
+			case 35:
+				if got, err := h.entriesIn(at); err != nil || !maps.Equal(got, then) {
+					t.Fatalf("seed %d, step %d: the snapshot has changed: %v", seed, step, err)
+				}
+				must(t, at.Close())
+				copies[fmt.Sprint("copy", step)] = h.newest()
+				must(t, h.Checkpoint(fmt.Sprint("copy", step)))
+			}
+		})
+		h.sweepAll(t)
+		b := h.NewBatch() // overwriting frees too
+		for key := range h.newest() {
+			if h.random.IntN(2) == 0 {
+				b.ReplaceEntry([]byte(key), []byte{1}, nil)
+				h.newest()[key] = "\x01"
+			}
+		}
+		h.CommitLazily(b)
+		h.sweepAll(t)
+		live := int64(0)
+		for _, value := range h.newest() {
+			if len(value) > smallLong {
+				live += int64(len(value))
+			}
+		}
+		if has := valueBytes(t, fs); has > live+live/16 || has < live-live/16 {
+			t.Errorf("seed %d: %d bytes in files, for %d that live", seed, has, live)
+		}
+		must(t, h.Close())
+		for dir, want := range copies {
+			s, err := Open(dir, smallOptions(t, fs))
+			must(t, err)
+			if got, err := s.entriesIn(s.DB); err != nil || !maps.Equal(got, want) {
+				t.Errorf("seed %d: %s has changed: %v", seed, dir, err)
+			}
+			must(t, s.Close())
+		}
+	}
+}
+
+// TestASnapshotPinsNoLaterFiles: a slow backup must not fill the disk with what passes meanwhile.
+func TestASnapshotPinsNoLaterFiles(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openSmall(t, fs)
+	s.appendEntries(1, 0, 2)
+	at := s.Snapshot()
+	s.appendEntries(1, 2, 100)
+	s.removeEntries(1, 0, 100)
+	if s.sweepAll(t); valueBytes(t, fs) != smallMemTable/2 {
+		t.Errorf("%d bytes are kept for one file", valueBytes(t, fs))
+	}
+	must(t, at.Close())
+	if s.sweepAll(t); valueBytes(t, fs) != 0 {
+		t.Errorf("%d bytes are kept for nobody", valueBytes(t, fs))
+	}
+	must(t, s.Close())
+}
+
+// TestSpaceComesBackUnasked, with the sweeper's own goroutine, though a straggler lives in every file. Readers meanwhile find an entry whole
+// or not at all, and see no damage.
+func TestSpaceComesBackUnasked(t *testing.T) {
+	const count = 400
+	var clock atomic.Int64
+	fs := vfs.NewMem()
+	o := smallOptions(t, fs)
+	o.sweptByHand, o.Stuck = false, func(err error) { t.Error(err) }
+	o.now = func() time.Time { return time.Unix(clock.Add(1), 0) }
+	s, err := Open("data", o)
+	must(t, err)
+	s.appendEntries(1, 0, count)
+	var done atomic.Bool
+	var readers sync.WaitGroup
+	readers.Go(func() {
+		for index := uint64(0); !done.Load(); index = (index + 7) % count {
+			value, ok, err := s.Get(entryKey(1, index))
+			if err != nil || ok && !bytes.Equal(value, entryValue(index, 4<<10)) || !ok && index%4 == 0 {
+				t.Errorf("entry %d: %v, %v", index, ok, err)
+			}
+		}
+	})
+	for index := uint64(0); index < count; index += 4 {
+		s.removeEntries(1, index+1, index+4)
+	}
+	const live, slack = count / 4 * 4 << 10, 7 * smallMemTable / 2 // garbage, spare files, and the newest
+	until(t, "the files are packed", func() bool { return s.values.DiskBytes() <= live+live/garbageShare+slack })
+	done.Store(true)
+	readers.Wait()
+	must(t, s.Close())
+}
+
+// TestAClosedStoreLeavesNoDeadFiles for the next start to remove.
+func TestAClosedStoreLeavesNoDeadFiles(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openSmall(t, fs)
+	s.appendEntries(1, 0, 24)
+	for _, upTo := range []uint64{16, 20} { // enough for a round to keep them as spares, then too little
+		s.removeEntries(1, 0, upTo)
+		_, _, err := s.sweepRound()
+		must(t, err)
+	}
+	before := valueBytes(t, fs)
+	if must(t, s.Close()); before != 24*4<<10 || valueBytes(t, fs) != 4*4<<10 {
+		t.Errorf("%d bytes, then %d", before, valueBytes(t, fs))
+	}
+}
