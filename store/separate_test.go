@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -195,6 +196,26 @@ func TestHarmToAFileOfValuesIsReported(t *testing.T) {
 		}
 		must(t, s.Close())
 	}
+}
+
+// TestSalvageGoesPastABadFileOfValues, whose inode cannot be read. A broker does not start then.
+func TestSalvageGoesPastABadFileOfValues(t *testing.T) {
+	const path = "data/000002.values"
+	whole := vfs.NewMem()
+	s := openSmall(t, whole)
+	s.appendEntries(1, 0, 12)
+	must(t, s.Close())
+	if _, err := Open("data", Options{FS: badFile{whole, path, -1, syscall.ESTALE}}); !Inaccessible(err) {
+		t.Error(err)
+	}
+	s, err := Open("data", Options{FS: badFile{whole, path, -1, syscall.EIO}, ReadOnly: true, Salvage: true})
+	must(t, err)
+	for index := range uint64(12) {
+		if _, _, err := s.Get(entryKey(1, index)); (err != nil) != (index/4 == 1) || err != nil && !errors.Is(err, ErrDamaged) {
+			t.Errorf("entry %d: %v", index, err)
+		}
+	}
+	must(t, s.Close())
 }
 
 // TestADamagedTableFreesNoValues, whether the block has references or says where to look for them: it may yet be put back.

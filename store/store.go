@@ -196,7 +196,8 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 		err = d.blobs.findMissing(o.FS, dir, known)
 	}
 	if err == nil {
-		d.values, err = values.Open(values.Options{FS: d, Dir: dir, FileBytes: int64(cmp.Or(o.MemTableBytes, defaultMemTable) / 2)})
+		fileBytes := int64(cmp.Or(o.MemTableBytes, defaultMemTable) / 2)
+		d.values, err = values.Open(values.Options{FS: d, Dir: dir, FileBytes: fileBytes, Salvage: o.Salvage})
 	}
 	if err == nil && !o.ReadOnly {
 		err = markFormat(d, dir)

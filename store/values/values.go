@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"math"
 	"os"
 	"regexp"
 	"slices"
@@ -78,6 +79,8 @@ type Options struct {
 	Dir string
 	// FileBytes is the size at which a file is full. Its last value may reach beyond that.
 	FileBytes int64
+	// Salvage is for a log that is only read. Open then accepts a file whose size cannot be had, and Read reports what is wrong with it.
+	Salvage bool
 }
 
 // Log is an open value log. It is safe for concurrent use, but Pack, Remove and Purge must not run beside each other.
@@ -127,11 +130,13 @@ func Open(o Options) (*Log, error) {
 			f := &file{name: name}
 			f.number, _ = strconv.ParseUint(part[1], 10, 64) // Name admits only numbers that fit
 			f.packings, _ = strconv.ParseUint(part[2], 10, 64)
-			info, err := o.FS.Stat(l.path(f))
-			if err != nil {
+			if info, err := o.FS.Stat(l.path(f)); err == nil {
+				f.size = info.Size()
+			} else if o.Salvage {
+				f.size = math.MaxUint32 // not short, as far as is known
+			} else {
 				return nil, err
 			}
-			f.size = info.Size()
 			l.found(f, part[3] == "")
 		}
 	}
