@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"net"
 	"strconv"
@@ -69,13 +68,21 @@ func newPeer(t *Transport, node uint64, identity, address string) *peer {
 // connectTime is how long an attempt to connect may take, with its handshake.
 const connectTime = 2 * time.Second
 
+// credentials returns how connections to peers are secured.
+func (t *Transport) credentials() credentials.TransportCredentials {
+	if t.TLS == nil {
+		return insecure.NewCredentials()
+	}
+	return credentials.NewTLS(t.TLS)
+}
+
 // client returns a gRPC client for an address. It connects on demand.
 func (t *Transport) client(address string, dial func(context.Context, string) (net.Conn, error)) *grpc.ClientConn {
-	secure, writeBuffer := insecure.NewCredentials(), socketBuffer
+	writeBuffer := socketBuffer
 	if t.TLS != nil {
-		secure, writeBuffer = credentials.NewTLS(t.TLS), tlsWriteBuffer
+		writeBuffer = tlsWriteBuffer
 	}
-	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(secure),
+	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(t.credentials()),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallSendMsgSize(receiveMax)),
 		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
 		grpc.WithContextDialer(dial), grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(writeBuffer),
@@ -202,8 +209,8 @@ func (p *peer) backOff(after error) {
 
 // send opens a lane and sends what is queued until it breaks.
 func (p *peer) send(lane Lane) error {
-	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(p.ctx, headerLane, strconv.Itoa(int(lane))))
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(metadata.AppendToOutgoingContext(p.ctx, headerLane, strconv.Itoa(int(lane))))
+	defer cancel(nil)
 	stream, err := p.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+service+"/Messages")
 	if err != nil {
 		return err
@@ -227,37 +234,17 @@ func (p *peer) send(lane Lane) error {
 	out := &p.lanes[lane]
 	out.set(true)
 	p.transport.Handler.Found(p.node, lane)
-	broken := make(chan error, 1)
-	go func() { // the peer sends only heartbeats on a lane
-		var err error
-		for err == nil {
-			err = stream.RecvMsg(new([]byte))
-		}
-		broken <- err
-		out.set(false)
-	}()
-	for list := out.take(); list != nil; list = out.take() {
-		if stream.SendMsg(framed(list)) != nil {
-			break
-		}
-		out.passMarks()
-	}
-	cancel()
-	err = <-broken
-	p.transport.Handler.Lost(p.node, lane)
-	return err
+	defer p.transport.Handler.Lost(p.node, lane)
+	s := &sender{peer: p, stream: stream, ctx: ctx, end: cancel, ticket: p.ticket(taken), dialed: make(chan *bulkConn, 1)}
+	return s.run(out)
 }
 
-// framed prefixes each message with its length.
-func framed(list [][][]byte) [][]byte {
-	parts := make([][]byte, 0, 3*len(list))
-	heads := make([]byte, 4*len(list))
-	for i, message := range list {
-		head := heads[4*i : 4*i+4 : 4*i+4]
-		binary.LittleEndian.PutUint32(head, uint32(length(message)))
-		parts = append(append(parts, head), message...)
+// ticket returns the ticket for a bulk connection from the headers of a lane; empty if there is none, or no direct link.
+func (p *peer) ticket(headers metadata.MD) string {
+	if tickets := headers.Get(headerTicket); len(tickets) == 1 && p.bypass.Load() == nil {
+		return tickets[0]
 	}
-	return parts
+	return ""
 }
 
 func bug(format string, values ...any) { panic("transport: " + fmt.Sprintf(format, values...)) }

@@ -59,19 +59,23 @@ func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
 	if err != nil {
 		return err
 	}
-	hear := t.takeOver(from, lane) // before the peer sends anything here
-	if err := stream.SendHeader(metadata.Pairs(headerProtocol, t.protocol, headerKnows, strconv.FormatUint(uint64(format.Newest), 10))); err != nil {
+	var beating sync.WaitGroup
+	defer beating.Wait() // nothing is sent once the stream is over
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	hear, invited := t.takeOver(from, lane), t.invite(ctx) // before the peer sends anything here
+	headers := metadata.Pairs(headerProtocol, t.protocol, headerKnows, strconv.FormatUint(uint64(format.Newest), 10), headerTicket, invited.ticket)
+	if err := stream.SendHeader(headers); err != nil {
 		return err
 	}
 	if p, err := t.peer(from); err == nil {
 		p.skipPause() // the peer is back, and waits for answers
 	}
-	ctx, cancel := context.WithCancel(stream.Context())
-	var beating sync.WaitGroup
-	beating.Go(func() { t.beat(ctx, stream) })
-	defer beating.Wait() // nothing is sent once the stream is over
-	defer cancel()
-	return receive(lane, stream, hear)
+	beating.Go(func() { t.beat(ctx, func() error { return stream.SendMsg([][]byte{}) }) })
+	if moved, err := receive(lane, stream, hear); !moved {
+		return err
+	}
+	return invited.receive(lane, hear)
 }
 
 // takeOver makes a stream the current one of a lane, and returns a function that passes its messages to the handler until a newer stream takes over.
@@ -89,19 +93,21 @@ func (t *Transport) takeOver(from uint64, lane Lane) (hear func(data []byte) err
 	}
 }
 
-// receive passes the data of a lane to hear, until the stream ends.
-func receive(lane Lane, stream grpc.ServerStream, hear func([]byte) error) error {
+// receive passes the batches of a lane to hear, until the stream ends or the lane moves to its bulk connection.
+func receive(lane Lane, stream grpc.ServerStream, hear func([]byte) error) (moved bool, err error) {
 	for {
 		data, free, err := receiveSome(lane, stream)
 		if err == nil {
-			err = hear(data)
+			moved, err = len(data) == 0, hear(data)
 			free()
 		}
 		switch {
 		case errors.Is(err, io.EOF):
-			return nil
+			return false, nil
 		case err != nil:
-			return err
+			return false, err
+		case moved:
+			return true, nil
 		}
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"net"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/warrenmq/warren/cluster/hosts"
 )
 
@@ -52,14 +50,14 @@ func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) 
 	return conn, nil
 }
 
-// beat sends heartbeats on a lane that a peer has opened, until ctx ends.
-func (t *Transport) beat(ctx context.Context, stream grpc.ServerStream) {
+// beat sends heartbeats until ctx ends, or one fails.
+func (t *Transport) beat(ctx context.Context, send func() error) {
 	for every := time.Tick(t.Silence / beats); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-every:
-			if stream.SendMsg([][]byte{}) != nil {
+			if send() != nil {
 				return
 			}
 		}

@@ -5,7 +5,8 @@
 //     When it breaks, Lost is called, and a sender that needs an answer retries once Found is called.
 //  3. Stream sends something long, such as a snapshot, concurrently with the lanes.
 //
-// Each node dials every other: a connection carries messages one way, and heartbeats the other. Where a link fails, a third node relays the connection.
+// Each node dials every other: a connection carries messages one way, and heartbeats the other. A busy lane gets a connection of its own
+// (bulk.go). Where a link fails, a third node relays the connection.
 package transport
 
 import (
@@ -90,6 +91,7 @@ type Transport struct {
 
 	incoming sync.Map // of *laneIn, by origin
 	outgoing sync.Map // of chan struct{}, by origin: see awaitTurn
+	invited  sync.Map // of *invitation, by ticket
 
 	refusing sync.Mutex             // guards what follows
 	refused  map[uint64]lastFailure // nodes that speak another protocol
@@ -108,7 +110,7 @@ func New(o Options) *Transport {
 		secure = newSecured(t)
 	}
 	t.server = grpc.NewServer(
-		grpc.Creds(secure), grpc.ForceServerCodecV2(codec{}), grpc.MaxRecvMsgSize(receiveMax), grpc.InitialWindowSize(window),
+		grpc.Creds(sorting{secure, t}), grpc.ForceServerCodecV2(codec{}), grpc.MaxRecvMsgSize(receiveMax), grpc.InitialWindowSize(window),
 		grpc.InitialConnWindowSize(window), grpc.ReadBufferSize(socketBuffer), grpc.WriteBufferSize(socketBuffer),
 		experimental.BufferPool(buffers{}), grpc.ConnectionTimeout(handshakeTime), grpc.KeepaliveParams(keepalive.ServerParameters{Time: t.Silence / 2, Timeout: t.Silence / 2}),
 	)
