@@ -160,7 +160,7 @@ linters:
            allow: [github.com/warrenmq/warren/store/scratch$]}
         store-values:
           {list-mode: lax, files: ["**/store/values/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/store/values$]}
+           allow: [github.com/warrenmq/warren/store/scratch$, github.com/warrenmq/warren/store/values$]}
         store-pemfile:
           {list-mode: lax, files: ["**/store/pemfile/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store/pemfile$]}

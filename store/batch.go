@@ -43,12 +43,14 @@ func (b *Batch) SetEntry(key, head, data []byte) {
 		b.set(key, head, data)
 		return
 	}
-	if len(refPlaceholder)+len(head) >= separateFrom { // see refAt
+	memory := [separateFrom]byte{refMarker} // the values.Ref is filled in when the batch is committed
+	ref, sum := values.AppendBlockSums(memory[:refFixed], data)
+	if len(ref)+len(head) >= separateFrom { // see refAt
 		bug("an entry has a head of %d bytes", len(head))
 	}
-	b.set(key, refPlaceholder[:], head)
-	at := len(b.writes.Repr()) - len(head) - values.RefSize
-	b.long = append(b.long, longEntry{key: bytes.Clone(key), data: data, sum: values.Checksum(data), refAt: at})
+	b.set(key, ref, head)
+	at := len(b.writes.Repr()) - len(head) - len(ref) + 1
+	b.long = append(b.long, longEntry{key: bytes.Clone(key), data: data, sum: sum, refAt: at})
 	b.longBytes += len(data)
 }
 

@@ -32,6 +32,8 @@ const (
 	manifestPart = 16
 	// shardFiles is the least size of a shard of the cache of open files. Pebble would make a shard for each core, however small.
 	shardFiles = 100
+	// defaultFiles is the default of Options.Files.
+	defaultFiles = 1000
 )
 
 // compression compresses blocks that shrink. Sampling detects those that do not, such as encrypted or already compressed data, so they cost
@@ -63,7 +65,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock, cache *pebble.Cache) 
 		L0StopWritesThreshold:       math.MaxInt32, // see pace.go
 		WALBytesPerSync:             0,
 		BytesPerSync:                1 << 20,
-		MaxOpenFiles:                cmp.Or(o.Files, 1000),
+		MaxOpenFiles:                cmp.Or(o.Files, defaultFiles) - o.valueFiles(),
 		FlushDelayDeleteRange:       10 * time.Second,
 		TargetFileSizes:             [7]int64{fileBytes, 2 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes},
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, compactions },
@@ -131,3 +133,7 @@ func (c pebbleLogger) Fatalf(format string, args ...any) {
 	c.failure.happened(fmt.Errorf("the data directory can no longer be used: "+format, args...))
 	select {}
 }
+
+// valueFiles is the value log's share of the open files. Delayed messages are read from all its files in turn, and opening one costs more
+// than the read.
+func (o *Options) valueFiles() int { return cmp.Or(o.Files, defaultFiles) / 4 }

@@ -1,9 +1,6 @@
 package store
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -15,14 +12,24 @@ import (
 )
 
 // From format 3 on, the data of a long entry goes to the value log (package values), and Pebble gets a reference: refMarker, a values.Ref,
-// and the entry's head. No reference reaches the disk before its value, because the write-ahead log syncs the value log before each of its
-// own writes (logFile.flush), and Pebble closes a log before it flushes that log's memtable.
+// its values.BlockSums, and the entry's head. No reference reaches the disk before its value, because the write-ahead log syncs the value
+// log before each of its own writes (logFile.flush), and Pebble closes a log before it flushes that log's memtable.
 
-// refMarker is the first byte of a reference. No entry begins with it.
-const refMarker = 0xff
+// The first byte of a reference, and of one without values.BlockSums. No entry begins with either.
+const (
+	refMarker      = 0xfe
+	plainRefMarker = 0xff
+)
 
-// refPlaceholder stands in a batch until it is committed.
-var refPlaceholder = [1 + values.RefSize]byte{refMarker}
+// refFixed is the size of a reference's marker and values.Ref.
+const refFixed = 1 + values.RefSize
+
+// reference is what Pebble has for an entry whose data is in the value log.
+type reference struct {
+	values.Ref
+	sums values.BlockSums
+	head []byte
+}
 
 // longEntry is an entry of a batch whose data is for the value log.
 type longEntry struct {
@@ -80,27 +87,32 @@ func (s *Store) placeValues(b *Batch) {
 }
 
 // parseRef decodes what Pebble has for a key; ok is false if that is the value itself.
-func parseRef(key, stored []byte) (ref values.Ref, head []byte, ok bool) {
-	if len(stored) < len(refPlaceholder) || stored[0] != refMarker || !keys.IsEntry(key) {
-		return ref, nil, false
+func parseRef(key, stored []byte) (ref reference, ok bool) {
+	if len(stored) < refFixed || stored[0] != refMarker && stored[0] != plainRefMarker || !keys.IsEntry(key) {
+		return ref, false
 	}
-	return values.ParseRef(stored[1:]), stored[len(refPlaceholder):], true
+	ref.Ref, ref.head = values.ParseRef(stored[1:]), stored[refFixed:]
+	if stored[0] == refMarker {
+		size := min(values.BlockSumsSize(ref.Length), len(ref.head))
+		ref.sums, ref.head = ref.head[:size], ref.head[size:]
+	}
+	return ref, true
 }
 
 // refAt returns the reference that an iterator is at, if it is at one. It reads no blob file.
-func refAt(it *pebble.Iterator) (ref values.Ref, head []byte, ok bool, err error) {
+func refAt(it *pebble.Iterator) (ref reference, ok bool, err error) {
 	if lazy := it.LazyValue(); lazy.Len() >= separateFrom {
-		return ref, nil, false, nil
+		return ref, false, nil
 	}
 	stored, err := it.ValueAndErr()
-	ref, head, ok = parseRef(it.Key(), stored)
-	return ref, head, ok, Explain(err)
+	ref, ok = parseRef(it.Key(), stored)
+	return ref, ok, Explain(err)
 }
 
 // ValueLen returns the length of the value that an iterator is at, without reading a long one.
 func ValueLen(it *pebble.Iterator) (int, error) {
-	if ref, head, ok, err := refAt(it); ok || err != nil {
-		return len(head) + int(ref.Length), err
+	if ref, ok, err := refAt(it); ok || err != nil {
+		return len(ref.head) + int(ref.Length), err
 	}
 	lazy := it.LazyValue()
 	return lazy.Len(), nil
@@ -109,50 +121,10 @@ func ValueLen(it *pebble.Iterator) (int, error) {
 // HeadAt returns the value that an iterator is at or, of an entry in the value log, only its head. It is borrowed until the iterator moves.
 func HeadAt(it *pebble.Iterator) ([]byte, error) {
 	stored, err := it.ValueAndErr()
-	if _, head, ok := parseRef(it.Key(), stored); ok {
-		return head, nil
+	if ref, ok := parseRef(it.Key(), stored); ok {
+		return ref.head, nil
 	}
 	return stored, Explain(err)
-}
-
-// ValueAt returns the value that an iterator over r is at, which the caller owns. If r is the database itself, an entry that was removed
-// since the iterator was made may yield an ErrDamaged that is also pebble.ErrNotFound.
-func (s *Store) ValueAt(r pebble.Reader, it *pebble.Iterator) ([]byte, error) {
-	stored, err := it.ValueAndErr()
-	if err != nil {
-		return nil, Explain(err)
-	}
-	return s.resolve(r, it.Key(), bytes.Clone(stored))
-}
-
-// resolve returns the value of a key, for which r had stored. Nothing keeps the value log from dropping a value while it is looked up, so
-// one that cannot be read is damaged only if r still refers to it.
-func (s *Store) resolve(r pebble.Reader, key, stored []byte) ([]byte, error) {
-	for {
-		ref, head, ok := parseRef(key, stored)
-		if !ok {
-			return stored, nil
-		}
-		value := make([]byte, len(head)+int(ref.Length))
-		damage := Explain(s.values.Read(ref, value[copy(value, head):]))
-		if damage == nil {
-			return value, nil
-		}
-		if !errors.Is(damage, ErrDamaged) {
-			return nil, damage
-		}
-		now, there, err := GetIn(r, key)
-		switch {
-		case err != nil:
-			return nil, err
-		case !there:
-			return nil, fmt.Errorf("%w: %w", damage, pebble.ErrNotFound)
-		case bytes.Equal(now, stored):
-			s.disk.blobs.onDamage(damage)
-			return nil, damage
-		}
-		stored = now
-	}
 }
 
 // Snapshot is the store at one moment. It keeps what is deleted afterwards on the disk, until it is closed.

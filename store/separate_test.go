@@ -261,11 +261,15 @@ func TestAnEntryThatIsFreedDuringARead(t *testing.T) {
 	s.CommitLazily(b)
 	s.sweepAll(t)
 	it.First()
-	if _, err := s.ValueAt(s.DB, it); !errors.Is(err, pebble.ErrNotFound) {
+	v, err := s.ValueAt(s.DB, it)
+	must(t, err)
+	if _, err := v.Bytes(); !errors.Is(err, pebble.ErrNotFound) {
 		t.Error(err)
 	}
 	it.Next()
-	if value, err := s.ValueAt(s.DB, it); err != nil || string(value) != "\x01new" {
+	v, err = s.ValueAt(s.DB, it)
+	must(t, err)
+	if value, err := v.Bytes(); err != nil || string(value) != "\x01new" {
 		t.Errorf("%.20q, %v", value, err)
 	}
 	must(t, errors.Join(it.Close(), s.Close()))
@@ -290,4 +294,25 @@ func TestNothingIsConfirmedIntoARemovedFileOfValues(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+// TestAReferenceWithoutBlockSums is read as a whole, and keeps its file.
+func TestAReferenceWithoutBlockSums(t *testing.T) {
+	s, key, want := openSmall(t, vfs.NewMem()), entryKey(1, 1), entryValue(1, 100<<10)
+	b := s.NewBatch()
+	b.SetEntry(key, want[:1], want[1:])
+	s.CommitAndWait(b)
+	stored, _, err := GetIn(s.DB, key)
+	must(t, err)
+	b = s.NewBatch()
+	b.ReplaceEntry(key, append([]byte{0xff}, stored[1:21]...), want[:1])
+	s.CommitAndWait(b)
+	s.sweepAll(t)
+	v, _, err := s.Lookup(key)
+	must(t, err)
+	got, err := v.Bytes()
+	if _, _, _, inParts := v.InParts(); inParts || !bytes.Equal(got, want) {
+		t.Errorf("%.20q, %v, in parts: %v", got, err, inParts)
+	}
+	must(t, s.Close())
 }

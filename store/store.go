@@ -197,7 +197,7 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	}
 	if err == nil {
 		fileBytes := int64(cmp.Or(o.MemTableBytes, defaultMemTable) / 2)
-		d.values, err = values.Open(values.Options{FS: d, Dir: dir, FileBytes: fileBytes, Salvage: o.Salvage})
+		d.values, err = values.Open(values.Options{FS: d, Dir: dir, FileBytes: fileBytes, IdleFiles: o.valueFiles(), Salvage: o.Salvage})
 	}
 	if err == nil && !o.ReadOnly {
 		err = markFormat(d, dir)

@@ -182,9 +182,9 @@ func (s *Store) markExtent(live []values.Ref, file uint64, x *extent) ([]values.
 		return nil, Explain(err)
 	}
 	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		var ref values.Ref
-		if ref, _, ok, err = refAt(it); ok && ref.File == file {
-			live = append(live, ref)
+		var ref reference
+		if ref, ok, err = refAt(it); ok && ref.File == file {
+			live = append(live, ref.Ref)
 		}
 	}
 	return live, Explain(errors.Join(err, it.Close()))

@@ -245,7 +245,7 @@ func (s *Server) own(p *page) {
 		{"entry_bytes_total", counter, "Bytes of the entries that were applied", func(g *GroupProgress) float64 { return float64(g.Bytes) }, nil},
 		{"applied_index", gauge, "Newest entry that was applied", func(g *GroupProgress) float64 { return float64(g.Applied) }, nil},
 		{"lag_entries", gauge, "Entries that are committed and not applied yet", func(g *GroupProgress) float64 { return float64(g.Committed - min(g.Applied, g.Committed)) }, nil},
-		{"cold_reads_total", counter, "Entries that were read from the disk", func(g *GroupProgress) float64 { return float64(g.ColdReads) }, nil},
+		{"cold_reads_total", counter, "Entries, or parts of them, that were read from the disk", func(g *GroupProgress) float64 { return float64(g.ColdReads) }, nil},
 	}, u.Groups, groupLabels)
 	members(p, u.Groups)
 }

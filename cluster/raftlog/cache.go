@@ -17,7 +17,8 @@ type cache struct {
 	entries *tier        // whole entries, and long excerpts of those that are too large to stay
 	short   *tier        // short excerpts, for when there is no room for the entries of all consumers
 
-	misses *lru.LRU[cacheKey, oplog.Span] // what the short excerpts of recent reads cover, or would have covered
+	misses  *lru.LRU[cacheKey, oplog.Span] // what the short excerpts of recent reads cover, or would have covered
+	density density
 }
 
 const (
@@ -42,29 +43,58 @@ func (c *cache) ahead() uint32 { return uint32(min(max(c.share()/4, aheadLeast),
 // add caches a whole entry.
 func (c *cache) add(index uint64, b oplog.Bytes) { c.entries.add(cacheKey{index: index}, b) }
 
-// addRead caches an entry that was read from the disk for the span s, or excerpts of it.
-func (c *cache) addRead(s oplog.Span, b oplog.Bytes) {
-	if s.Length <= shortMost/2 {
-		c.addShort(s, b)
+// plan returns what to read from the disk for the span s: s itself, a short excerpt that begins with it, or its whole entry.
+func (c *cache) plan(s oplog.Span) oplog.Span {
+	if _, continued := c.continues(s); continued {
+		s.Length += shortAhead(s)
+		return s
 	}
-	if ahead := c.ahead(); !c.entries.addExcerpt(s, b, ahead, ahead) {
+	return c.density.plan(s)
+}
+
+// addRead caches what was read from the disk for the span s, or excerpts of it. whole: that is the entire entry.
+func (c *cache) addRead(s oplog.Span, b oplog.Bytes, whole bool) {
+	last, continued := c.continues(s)
+	if continued {
+		c.replaceShort(last, s, b, whole)
+	}
+	if isShort(s) && (continued || whole) {
+		c.noteMiss(s)
+	}
+	if ahead := c.ahead(); whole && !c.entries.addExcerpt(s, b, ahead, ahead) {
 		c.add(s.Index, b)
 	}
 }
 
-// addShort keeps a short excerpt if the read continues a recent one, which shows that the entry did not stay. It replaces that one's.
-func (c *cache) addShort(s oplog.Span, b oplog.Bytes) {
-	ahead, here := min(max(shortReads*s.Length, shortLeast), shortMost), excerptKey(s, shortMost)
+func isShort(s oplog.Span) bool { return s.Length <= shortMost/2 }
+
+func shortAhead(s oplog.Span) uint32 { return min(max(shortReads*s.Length, shortLeast), shortMost) }
+
+// continues finds the recent read that a short span continues, which shows that their entry did not stay.
+func (c *cache) continues(s oplog.Span) (key cacheKey, found bool) {
+	here := excerptKey(s, shortMost)
 	for _, key := range []cacheKey{here, here.previous()} {
 		if last, ok := c.misses.Peek(key); ok && last.Offset < s.Offset && s.Offset-last.Offset <= last.Length+s.Length {
-			c.misses.Remove(key)
-			c.short.held.Remove(key)
-			c.short.addExcerpt(s, b, ahead, shortMost)
-			break
+			return key, isShort(s)
 		}
 	}
-	s.Length += ahead
-	c.misses.Add(here, s)
+	return key, false
+}
+
+// replaceShort keeps a short excerpt for the span s, in place of that of the read which it continues.
+func (c *cache) replaceShort(last cacheKey, s oplog.Span, b oplog.Bytes, whole bool) {
+	c.misses.Remove(last)
+	c.short.held.Remove(last)
+	if whole {
+		c.short.addExcerpt(s, b, shortAhead(s), shortMost)
+	} else {
+		c.short.add(excerptKey(s, shortMost), b)
+	}
+}
+
+func (c *cache) noteMiss(s oplog.Span) {
+	s.Length += shortAhead(s)
+	c.misses.Add(excerptKey(s, shortMost), s)
 	for most := c.short.share() / shortLeast; int64(c.misses.Len()) > most; { // no more excerpts would fit
 		c.misses.RemoveOldest()
 	}
@@ -110,7 +140,7 @@ func (a *applier) read(s oplog.Span) ([]byte, error) {
 	}
 	a.progress.coldReads.Add(1)
 	a.reads.mark()
-	b, err := a.cursor.Bytes(a.entries, s.Index)
+	b, whole, err := a.cursor.Read(a.entries, a.cache.plan(s))
 	a.reads.mark()
 	if errors.Is(err, pebble.ErrNotFound) {
 		err = fmt.Errorf("%w: group %d, entry %d", errLeftOut, a.member.group, s.Index)
@@ -119,7 +149,7 @@ func (a *applier) read(s oplog.Span) ([]byte, error) {
 		a.member.damaged(err)
 		return nil, damage(err)
 	}
-	a.cache.addRead(s, b)
+	a.cache.addRead(s, b, whole)
 	data, err := b.Read(s.Offset, s.Length)
 	if err != nil {
 		return nil, fmt.Errorf("%w: group %d, entry %d: %w", errLeftOut, a.member.group, s.Index, err)

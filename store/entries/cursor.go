@@ -3,6 +3,7 @@ package entries
 import (
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -17,34 +18,50 @@ type Cursor struct {
 // Open lets the following reads share their work.
 func (c *Cursor) Open() { c.open = true }
 
-// Bytes is Store.Bytes of s.
-func (c *Cursor) Bytes(s *Store, index uint64) (oplog.Bytes, error) {
+// Read reads only what an entry of s has of a span, if that costs much less than the whole entry. Otherwise it is Store.Bytes, and
+// whole is true.
+func (c *Cursor) Read(s *Store, span oplog.Span) (b oplog.Bytes, whole bool, err error) {
+	if v, found := c.find(s, span.Index); found {
+		if part, ok := readPart(&v, span); ok {
+			return part, false, nil
+		}
+		if e, ok := readWhole(&v, span.Index); ok {
+			b, err = s.open(&e)
+			return b, true, err
+		}
+	}
+	c.release() // the iterator may be too old for the entry, or have met damage in others
+	b, err = s.Bytes(span.Index)
+	return b, true, err
+}
+
+// find looks an entry up. Store.Bytes tells why one is not found.
+func (c *Cursor) find(s *Store, index uint64) (v store.Value, found bool) {
+	var err error
 	if !c.open || c.of != s { // a single entry is found sooner without an iterator
 		c.release()
 		c.of = s
-		return s.Bytes(index)
+		v, found, err = s.store.Lookup(s.generation.Entry(nil, index))
+		return v, found && err == nil
 	}
-	e, found := c.seek(index)
-	if !found { // the iterator may be too old for it, or have met damage in other entries
-		c.release()
-		return s.Bytes(index)
-	}
-	return s.open(&e)
-}
-
-// seek returns an entry, whose data the caller owns.
-func (c *Cursor) seek(index uint64) (e Entry, found bool) {
-	var err error
 	if c.it == nil {
-		if c.it, err = c.of.iterator(c.of.store.DB, 0, ^uint64(0)); err != nil {
-			return e, false
+		if c.it, err = s.iterator(s.store.DB, 0, ^uint64(0)); err != nil {
+			return v, false
 		}
 	}
-	if c.of.seek(c.it, index) != nil {
+	if s.seek(c.it, index) != nil {
+		return v, false
+	}
+	v, err = s.store.ValueAt(s.store.DB, c.it)
+	return v, err == nil
+}
+
+func readWhole(v *store.Value, index uint64) (e Entry, ok bool) {
+	value, err := v.Bytes()
+	if err != nil || len(value) < entryHead {
 		return e, false
 	}
-	e, _, err = c.of.entryAt(c.of.store.DB, c.it)
-	return e, err == nil
+	return decode(index, value), true
 }
 
 // Close releases what the Cursor keeps. It may be opened again.

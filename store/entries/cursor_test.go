@@ -36,7 +36,7 @@ func TestACursorReadsWhatIsLive(t *testing.T) {
 				must(t, second(s.PackTo(b, index, index, []oplog.Span{{Index: index, Offset: offset, Length: length}})))
 			})
 		}
-		b, err := c.Bytes(s, index)
+		b, _, err := c.Read(s, oplog.Span{Index: index, Offset: offset, Length: length})
 		must(t, err)
 		data, err := b.Read(offset, length)
 		must(t, err)
@@ -60,7 +60,7 @@ func TestACursorTellsAbsenceFromDamage(t *testing.T) {
 	c.Open()
 	defer c.Close()
 	for i, want := range []error{nil, pebble.ErrNotFound, nil, ErrDamaged, nil, pebble.ErrNotFound} {
-		_, err := c.Bytes(s, uint64(i+1))
+		_, _, err := c.Read(s, oplog.Span{Index: uint64(i + 1), Length: 1})
 		if !errors.Is(err, want) || errors.Is(err, pebble.ErrNotFound) != errors.Is(want, pebble.ErrNotFound) {
 			t.Errorf("entry %d: %v, not %v", i+1, err, want)
 		}
@@ -73,7 +73,7 @@ func TestAClosedCursorSeesReplacedEntries(t *testing.T) {
 	c.Open()
 	for term := range uint64(3) {
 		for index, want := range s.fill(1, 3, term, 1000) {
-			b, err := c.Bytes(s, index)
+			b, _, err := c.Read(s, oplog.Span{Index: index, Length: 1000})
 			must(t, err)
 			if got, _ := b.Read(0, 1000); !bytes.Equal(got, want) {
 				t.Errorf("entry %d has %.20q, not %.20q", index, got, want)

@@ -5,7 +5,7 @@
 //
 //  1. Store.HardState and Store.Last read the hard state and where the log ends.
 //  2. Store.AppendTo adds entries to a batch, which the raft layer commits; Store.Range and Store.Get read them back.
-//  3. Store.Bytes reads an entry's data, packed or not, for delivery.
+//  3. Store.Bytes reads an entry's data, packed or not, for delivery; Cursor.Read only the bytes that are needed.
 //  4. Segments tracks the live bytes, and finds the entries that can be freed or packed.
 package entries
 
@@ -163,7 +163,11 @@ func (s *Store) iterator(r pebble.Reader, from, to uint64) (*pebble.Iterator, er
 
 // entryAt returns the current entry of an iterator over r, and its stored value. The caller owns both.
 func (s *Store) entryAt(r pebble.Reader, it *pebble.Iterator) (e Entry, value []byte, err error) {
-	if value, err = s.store.ValueAt(r, it); err != nil {
+	v, err := s.store.ValueAt(r, it)
+	if err == nil {
+		value, err = v.Bytes()
+	}
+	if err != nil {
 		return e, nil, err
 	}
 	e, err = parse(it.Key(), value)
@@ -183,9 +187,12 @@ func parse(key, value []byte) (Entry, error) {
 	if err != nil || len(value) < entryHead {
 		return Entry{}, fmt.Errorf("%w: entry at key %x", ErrDamaged, key)
 	}
-	return Entry{
-		Index: index, Kind: Kind(value[0]), Term: binary.LittleEndian.Uint64(value[1:]), Data: value[entryHead:],
-	}, nil
+	return decode(index, value), nil
+}
+
+// decode is parse for a value that is known to have a head.
+func decode(index uint64, value []byte) Entry {
+	return Entry{Index: index, Kind: Kind(value[0]), Term: binary.LittleEndian.Uint64(value[1:]), Data: value[entryHead:]}
 }
 
 // Get reads one entry as it is stored; the caller owns its data. Use Bytes to read the content of a packed entry.

@@ -90,7 +90,7 @@ func (l *Log) writePacked(out vfs.File, in *input, live []Ref) (size int64, err 
 	var value, table []byte
 	for _, ref := range live {
 		value = slices.Grow(value[:0], int(ref.Length))[:ref.Length]
-		if _, err := l.readValue(in, ref, value); err != nil {
+		if _, err := l.readValue(in, ref, 0, value); err != nil {
 			return 0, err
 		}
 		if _, err := out.Write(value); err != nil {

@@ -2,15 +2,13 @@ package values
 
 import (
 	"errors"
+	"hash/crc32"
 	"io"
 	"os"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
-
-// idleMax is how many files stay open between reads. Beyond it the least recently used is closed.
-const idleMax = 16
 
 // input is a file that is open for reading. It has one user at a time.
 type input struct {
@@ -20,17 +18,20 @@ type input struct {
 }
 
 // Read reads a value into dst, which has its length.
-func (l *Log) Read(ref Ref, dst []byte) error {
+func (l *Log) Read(ref Ref, dst []byte) error { return l.readChecked(ref, 0, dst, 0, ref.Sum) }
+
+// readChecked fills dst from an offset within a value. The value's checksum is before up to there, and after up to the end of dst.
+func (l *Log) readChecked(ref Ref, offset int64, dst []byte, before, after uint32) error {
 	if err := l.awaitValue(ref); err != nil {
 		return err
 	}
 	return l.withInput(ref.File, func(in *input) error {
-		at, err := l.readValue(in, ref, dst)
+		at, err := l.readValue(in, ref, offset, dst)
 		if err != nil {
 			return err
 		}
-		if sum := Checksum(dst); sum != ref.Sum {
-			return l.unreadable(in.of, "the checksum of %d bytes at offset %d is %x, and should be %x", ref.Length, at, sum, ref.Sum)
+		if sum := crc32.Update(before, castagnoli, dst); sum != after {
+			return l.unreadable(in.of, "the checksum of %d bytes at offset %d is %x, and should be %x", len(dst), at, sum, after)
 		}
 		return nil
 	})
@@ -52,13 +53,13 @@ func (l *Log) awaitValue(ref Ref) error {
 	return nil
 }
 
-// readValue reads a value without checking it, and returns its position in the file.
-func (l *Log) readValue(in *input, ref Ref, dst []byte) (at int64, err error) {
+// readValue reads from an offset within a value without checking it, and returns that position in the file.
+func (l *Log) readValue(in *input, ref Ref, offset int64, dst []byte) (at int64, err error) {
 	at, kept := in.position(ref)
 	if !kept {
 		return 0, l.unreadable(in.of, "the value from offset %d was left out when the file was packed", ref.Offset)
 	}
-	return at, l.readAt(in, dst, at)
+	return at + offset, l.readAt(in, dst, at+offset)
 }
 
 func (l *Log) readAt(in *input, dst []byte, at int64) error {
@@ -113,7 +114,7 @@ func (l *Log) release(f *file, in *input) {
 	if f.users--; in != nil {
 		l.idle = append(l.idle, in)
 	}
-	if len(l.idle) > idleMax {
+	if len(l.idle) > l.IdleFiles {
 		oldest = l.idle[0]
 		l.idle = slices.Delete(l.idle, 0, 1)
 	}

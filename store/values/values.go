@@ -3,7 +3,7 @@
 //
 //  1. Log.Append gives a value its Ref, and has it written in the background.
 //  2. Log.Sync returns when all appended values are on the disk. Only then may their Refs reach the disk.
-//  3. Log.Read reads a value by its Ref, and checks it.
+//  3. Log.Read reads a value by its Ref, and checks it. Log.ReadPart does so for some of its bytes.
 //  4. Log.Remove drops a file, and Log.Pack the dead values of one. A Ref stays valid for as long as its value is kept.
 //
 // A file is called NUMBER.values, and is nothing but its values, one after another. One that was packed is called NUMBER-TIMES.values, and
@@ -79,6 +79,8 @@ type Options struct {
 	Dir string
 	// FileBytes is the size at which a file is full. Its last value may reach beyond that.
 	FileBytes int64
+	// IdleFiles is how many files stay open between reads. Beyond it the least recently used is closed.
+	IdleFiles int
 	// Salvage is for a log that is only read. Open then accepts a file whose size cannot be had, and Read reports what is wrong with it.
 	Salvage bool
 }

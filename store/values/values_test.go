@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-const fileBytes = 4 << 10
+const fileBytes, idleMax = 4 << 10, 16
 
 func must(t testing.TB, err error) {
 	t.Helper()
@@ -25,7 +25,7 @@ func must(t testing.TB, err error) {
 
 func open(t testing.TB, fs vfs.FS) *Log {
 	t.Helper()
-	l, err := Open(Options{FS: fs, Dir: "/", FileBytes: fileBytes})
+	l, err := Open(Options{FS: fs, Dir: "/", FileBytes: fileBytes, IdleFiles: idleMax})
 	must(t, err)
 	return l
 }
