@@ -146,6 +146,7 @@ func (a *applier) carryOut(t *task) {
 	}
 	a.changes = nil
 	a.markIfDue()
+	a.postponed.peak = max(a.postponed.peak, a.segments.Live)
 	bytes := a.apply(t.entries)
 	a.progress.applied.Store(a.index)
 	a.progress.entries.Add(uint64(len(t.entries)))

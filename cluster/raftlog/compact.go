@@ -64,16 +64,24 @@ type compaction struct {
 	total      int64 // bytes applied since the log was opened
 	// reported is the size of the group's entries as last reported to the host. Like the entries, it outlives the applier.
 	reported *atomic.Int64
+
+	postponed postponement
 }
 
 // snapshotDue reports whether a snapshot is worth writing, because there is much to replay or to free.
 func (a *applier) snapshotDue() bool {
-	if a.writing || a.packing || a.installing {
+	if a.compacting() {
 		return false
 	}
 	least := a.member.host.SnapshotBytes
 	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.muchHasDied() || a.cheapDue()
 }
+
+// compacting reports whether a snapshot is being written or installed, or entries are being packed.
+func (a *applier) compacting() bool { return a.writing || a.packing || a.installing }
+
+// snapshotIsCurrent reports whether the newest snapshot covers all applied entries.
+func (a *applier) snapshotIsCurrent() bool { return a.head != nil && a.head.Index == a.index }
 
 func (a *applier) muchHasDied() bool { return a.segments.Dead() >= a.deadLeft+a.slack() }
 
@@ -128,12 +136,16 @@ func (a *applier) freeSpace() {
 	if a.bare {
 		dead -= a.deadLeft
 	}
-	current := a.head != nil && a.head.Index == a.index
-	if a.writing || a.packing || a.installing || a.ending || dead < cheapBytes || !current && dead < a.state {
+	if a.compacting() || a.ending || dead < cheapBytes || !a.snapshotIsCurrent() && dead < a.state {
 		return
 	}
 	a.short = true
-	if current {
+	a.compactNow()
+}
+
+// compactNow begins a compaction, although no entry has made one due.
+func (a *applier) compactNow() {
+	if a.snapshotIsCurrent() {
 		head, held := a.head, a.updateRetention()
 		a.writing, a.deadSeen = true, a.segments.Dead()
 		a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
@@ -147,7 +159,7 @@ func (a *applier) snapshot(done func()) {
 	if done == nil {
 		done = func() {}
 	}
-	if a.index == a.base || a.installing || a.head != nil && a.head.Index == a.index {
+	if a.index == a.base || a.installing || a.snapshotIsCurrent() {
 		done()
 		return
 	}
@@ -239,7 +251,9 @@ func (a *applier) compact(index uint64) {
 		}
 		a.member.host.Store.CommitLazily(b)
 	}
-	a.sparse = a.segments.Sparse(index, a.slack()/2)
+	if a.sparse = a.segments.Sparse(index, a.slack()/2); a.postponesPacking(a.sparse) {
+		a.sparse = nil
+	}
 	a.packing, a.deadSeen = true, a.deadSeen-(before-a.segments.Bytes)
 	a.pack(index, a.entries)
 }
