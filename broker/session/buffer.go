@@ -26,6 +26,9 @@ func (b *buffer) bytes() []byte { return b.data[b.r:b.w] }
 
 func (b *buffer) skip(n int) { b.r += n }
 
+// oversized reports whether the buffer is larger than a quiet connection needs.
+func (b *buffer) oversized() bool { return len(b.data) > bufferMin }
+
 // fill reads once.
 func (b *buffer) fill(from io.Reader) error {
 	b.makeRoom()
@@ -51,7 +54,7 @@ func (b *buffer) makeRoom() {
 		b.resize(bufferMin)
 	case left == len(b.data): // one frame is larger than the buffer
 		b.resize(2 * len(b.data))
-	case left == 0 && b.small >= bufferSmall && len(b.data) > bufferMin:
+	case left == 0 && b.small >= bufferSmall && b.oversized():
 		b.resize(len(b.data) / 2)
 	case b.r > 0:
 		copy(b.data, b.data[b.r:b.w])

@@ -283,6 +283,7 @@ func (r *reader) readMore() error {
 		if r.silentTooLong(began) {
 			return errOver
 		}
+		r.shrinkIfIdle(began)
 		if r.resumeChannels() {
 			return nil
 		}
@@ -293,22 +294,6 @@ func (r *reader) readMore() error {
 func (r *reader) refuseStalled() {
 	r.refuse(protocol.Errorf(protocol.CodeResourceError, "a message was begun and not sent on, and others wait for its memory"), protocol.BasicPublishID)
 	r.postOrders()
-}
-
-// armDeadline sets the read deadline. It keeps one that is early by at most a quarter of a heartbeat interval; if that fires, it is set again.
-func (r *reader) armDeadline(now time.Time) {
-	due := time.Time{}
-	if r.heartbeat > 0 {
-		due = now.Add(silentIntervals*r.heartbeat - r.silence)
-	}
-	if r.bodies.claimed > 0 {
-		due, r.armed = now.Add(bodyStall), false // regardless of the client's heartbeat
-	}
-	if r.armed && due.Sub(r.deadline) <= r.heartbeat/4 {
-		return
-	}
-	r.armed, r.deadline = true, due
-	_ = r.conn.SetReadDeadline(due)
 }
 
 // frame handles one frame.

@@ -36,7 +36,7 @@ func (s *Session) activity() clientActivity {
 	return now
 }
 
-// finishWriter calls wait, which blocks on the writer. The writer may in turn be blocked on a frozen client, whose missed heartbeats would
+// awaitWriter calls wait, which blocks on the writer. The writer may in turn be blocked on a frozen client, whose missed heartbeats would
 // go unnoticed meanwhile. So a client that neither reads nor sends for silentIntervals is disconnected.
 func (r *reader) awaitWriter(wait func()) {
 	if r.heartbeat == 0 {
