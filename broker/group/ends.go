@@ -13,10 +13,10 @@ import (
 // the Catalog reflects them, and a new leader completes them.
 
 // noteEnds records the queues that a round's effects delete, each with the session that is waiting for the answer, if any.
-func (g *Group) noteEnds() {
+func (g *Group) noteEnds(effects []queue.Effect) {
 	var by queue.SessionKey
-	for i := len(g.effects) - 1; i >= 0; i-- { // a command's answer follows the deletion it causes
-		switch e := &g.effects[i]; e.Kind {
+	for i := len(effects) - 1; i >= 0; i-- { // a command's answer follows the deletion it causes
+		switch e := &effects[i]; e.Kind {
 		case queue.Answer:
 			by = e.To
 		case queue.Gone:

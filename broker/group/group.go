@@ -80,9 +80,9 @@ type Group struct {
 	following           sync.Mutex         // orders the commands that are made from the Catalog: see follow.go
 	reconciled          bool               // leading, and reconcile has run; guarded by following
 	verifying           verifying
-	awaitsFirstDelivery bool // it had messages when it became leader, and none has been delivered since
-	effects             []queue.Effect
-	debts               []liveBytesDelta // changes in live bytes, passed to the log after the effects are performed
+	awaitsFirstDelivery bool           // it had messages when it became leader, and none has been delivered since
+	applying            []oplog.Entry  // during a round
+	effects             []queue.Effect // memory for those of a round
 	outgo               outgoing
 	backlog             backlog
 	timer               atomic.Pointer[time.Timer]
@@ -121,8 +121,8 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	g.held = map[queue.SessionKey][]Event{}
 	g.ends, g.enders = map[queue.ID]queue.SessionKey{}, map[queue.SessionKey]bool{}
 	g.removing, g.dooms, g.deletions = map[queue.ID]bool{}, map[queue.ID]int{}, map[queue.ID]*deletion{}
-	g.set = queue.NewSet(func(index uint64, bytes int64) { g.debts = append(g.debts, liveBytesDelta{index, bytes}) })
-	g.set.Deleted = g.deleted
+	g.set = queue.NewSet(func(index uint64, bytes int64) { g.log.Account(index, bytes) })
+	g.set.Deleted, g.set.Spill = g.deleted, g.handle
 	if hooks.Deaths != nil {
 		g.set.Died = g.died
 	}
@@ -213,28 +213,39 @@ func (g *Group) Close() error {
 	return g.log.Close()
 }
 
+// effectsKept is the most effects whose memory stays between rounds. A single batch can exceed queue.EffectsMax by far.
+const effectsKept = 4 * queue.EffectsMax
+
+// apply is one round.
 func (g *Group) apply(entries []oplog.Entry) {
-	g.effects = g.effects[:0]
+	g.applying = entries
+	effects := g.effects[:0]
 	var err error
 	for i := range entries {
-		if g.effects, err = g.set.Apply(&entries[i], g.effects); err != nil {
+		if effects, err = g.set.Apply(&entries[i], effects); err != nil {
 			g.hooks.Fatal(fmt.Errorf("group %d, entry %d: %w", g.ID, entries[i].Index, err))
 			return
 		}
 	}
-	g.noteFormat()
-	if g.inboxes.gate != nil {
-		g.noteEnds()
+	g.handle(effects)
+	if g.applying = nil; cap(effects) <= effectsKept {
+		g.effects = effects
 	}
 	if g.leading {
-		g.perform(entries)
 		g.becomeCurrent()
 		g.verifying.applied(entries)
 	}
-	for _, d := range g.debts {
-		g.log.Account(d.index, d.bytes)
+}
+
+// handle takes the effects of whole batches. Only the leader performs them.
+func (g *Group) handle(effects []queue.Effect) {
+	g.noteFormat()
+	if g.inboxes.gate != nil {
+		g.noteEnds(effects)
 	}
-	g.debts = g.debts[:0]
+	if g.leading {
+		g.perform(effects, g.applying)
+	}
 }
 
 // died counts only on the leader, because other members, and a member that replays its log, see the same messages die.
@@ -252,12 +263,6 @@ func (g *Group) died(c *queue.Config, reason queue.Reason, count uint32, arrived
 		strategy = stats.AtMostOnce
 	}
 	g.hooks.Deaths.Died[c.Type][strategy][reason-1].Add(uint64(count))
-}
-
-// liveBytesDelta is a change in the live bytes of an entry.
-type liveBytesDelta struct {
-	index uint64
-	bytes int64
 }
 
 // becomeCurrent runs the pending calls to Ask. The first entry that a leader applies is the one it proposed to reconcile.
@@ -298,5 +303,5 @@ func (g *Group) lead(leading bool) {
 		return
 	}
 	g.awaitsFirstDelivery = g.hooks.Delivered != nil && g.set.Holds()
-	g.set.Pending(func(e queue.Effect) { g.effects = append(g.effects[:0], e); g.perform(nil) })
+	g.set.Pending(func(e queue.Effect) { g.perform([]queue.Effect{e}, nil) })
 }

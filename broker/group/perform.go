@@ -9,10 +9,10 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// perform carries out the effects of a round. Deliveries take their bytes from entries, or from the log.
-func (g *Group) perform(entries []oplog.Entry) {
-	for i := range g.effects {
-		e := &g.effects[i]
+// perform carries out effects. Deliveries take their bytes from entries, or from the log.
+func (g *Group) perform(effects []queue.Effect, entries []oplog.Entry) {
+	for i := range effects {
+		e := &effects[i]
 		switch e.Kind {
 		case queue.DeadLetters:
 			g.hooks.DeadLetters(g, e.Queue)

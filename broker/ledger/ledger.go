@@ -201,6 +201,9 @@ func (l *Ledger[T]) find(number uint64) int {
 	return l.head + max(i-1, 0)
 }
 
+// chunksKept is the largest capacity that a ledger keeps when all is settled: each of thousands of consumers may have had a burst.
+const chunksKept = 160
+
 // trim drops settled chunks: always at the front, and in the middle once they are the majority.
 func (l *Ledger[T]) trim() {
 	for l.head < len(l.chunks) && l.chunks[l.head].Open == 0 {
@@ -209,6 +212,8 @@ func (l *Ledger[T]) trim() {
 		l.dead--
 	}
 	switch {
+	case l.head == len(l.chunks) && cap(l.chunks) > chunksKept:
+		l.chunks, l.head, l.dead = nil, 0, 0
 	case l.head == len(l.chunks):
 		l.chunks, l.head, l.dead = l.chunks[:0], 0, 0
 	case l.head+l.dead > 32 && l.head+l.dead > len(l.chunks)/2:

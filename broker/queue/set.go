@@ -29,6 +29,9 @@ type Set struct {
 	Died func(c *Config, reason Reason, count uint32, arrived bool)
 	// Deleted is called in the same way for a queue that a client deletes, also if it is absent.
 	Deleted func(ID)
+	// Spill is lent the effects so far, between two batches, once there are EffectsMax. Apply does not return those. It may read the state.
+	// Nil: Apply returns all.
+	Spill func([]Effect)
 
 	queues            map[ID]*queue
 	sessions          map[SessionKey]*session
@@ -66,6 +69,9 @@ type Set struct {
 	gets    Get
 }
 
+// EffectsMax is how many effects gather before Set.Spill takes them. A few bytes of acknowledgements can cause a thousand deliveries.
+const EffectsMax = 1 << 13
+
 // liveBytesDelta accumulates changes in the live bytes of one entry.
 type liveBytesDelta struct {
 	index uint64
@@ -95,6 +101,10 @@ func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 		s.elapse(before)
 	}
 	for i := range e.Batches {
+		if len(s.out) >= EffectsMax && s.Spill != nil {
+			s.Spill(s.out)
+			s.out = s.out[:0]
+		}
 		if err := s.applyBatch(&e.Batches[i]); err != nil {
 			return s.out, err
 		}

@@ -105,7 +105,8 @@ type Log interface {
 	Reader() Reader
 	// Now returns the log's time, in milliseconds since the epoch: approximately that of the next entry.
 	Now() int64
-	// Account adds to the live bytes of an entry, or subtracts if bytes is negative. Only from the machine's goroutine.
+	// Account adds to the live bytes of an entry, or subtracts if bytes is negative. Only from the machine's goroutine. Bytes that die
+	// during Machine.Apply can be read, and made live again, until it returns.
 	Account(index uint64, bytes int64)
 	// Damage returns the known damage to the stored data, or nil. A damaged log rejects proposals, unless the error is ErrPartly. From any goroutine.
 	Damage() error

@@ -125,6 +125,9 @@ func (r *retained) addReclaimable(s *segment, bytes int64) {
 	r.reclaimable += bytes
 }
 
+// dyingKept is the largest capacity that retained.dying keeps. A purge lists every entry.
+const dyingKept = 1 << 12
+
 // settle is called once the entries up to index have been applied. Dead entries, new or old, are dropped only here, because the machine's
 // effects may still have had to read them.
 func (r *retained) settle(index uint64) {
@@ -138,7 +141,9 @@ func (r *retained) settle(index uint64) {
 	for _, index := range r.dying {
 		r.drop(index)
 	}
-	r.dying = r.dying[:0]
+	if r.dying = r.dying[:0]; cap(r.dying) > dyingKept {
+		r.dying = nil
+	}
 }
 
 // drop forgets an entry if it has no live bytes.
