@@ -43,6 +43,9 @@ func (r *reader) basicPublish(c *channel, args []byte) {
 		r.refuse(asRefusal(err), protocol.BasicPublishID)
 		return
 	}
+	if r.requeued {
+		r.awaitRequeues()
+	}
 	c.content.stage = wantsHeader
 	r.borrow(c)
 }

@@ -170,6 +170,10 @@ func (r *reader) acknowledge(c *channel, id protocol.MethodID, args []byte) erro
 		}
 		a.tag, a.requeue = r.reject.DeliveryTag, r.reject.Requeue
 	}
+	if a.requeue && !r.requeued && c.tx == nil {
+		r.submitPublishes()
+		r.requeued = true
+	}
 	r.acks = append(r.acks, a)
 	return nil
 }
@@ -182,9 +186,11 @@ func (r *reader) basicRecover(c *channel, requeue bool, id protocol.MethodID, an
 	}
 	r.orderAfterPublishes(func(w *writer) {
 		w.recoverChannel(c.number)
+		w.flush() // before the client hears of it
 		if answer {
 			w.reply(c.number, &protocol.BasicRecoverOk{})
 		}
 	})
 	r.confineOrder(c)
+	r.requeued, r.settled = true, false
 }

@@ -27,6 +27,8 @@ type reader struct {
 	orders        []order  // for the writer, posted at the end of the burst
 	acks          []ack    // for the order being collected
 	settled       bool     // all earlier acks have been submitted to the groups
+	requeued      bool     // since the last publish
+	seenWrite     seenWrite
 	partial       []*channel
 	counted       []*channel  // channels that published in this burst
 	sizes         stats.Sizes // of the messages published in this burst
@@ -209,41 +211,6 @@ func (r *reader) closeAcks() {
 		r.orders = append(r.orders, order{acks: r.acks})
 		r.acks, r.settled = nil, false
 	}
-}
-
-// awaitAcks waits until all acks so far have been submitted to their groups, for operations that depend on them.
-func (r *reader) awaitAcks() {
-	r.closeAcks()
-	if r.settled {
-		return
-	}
-	r.settled = true
-	if r.postOrders(); r.writer.settleIfBlocked() {
-		return
-	}
-	done := make(chan struct{})
-	r.orderPassable(func(w *writer) { w.flush(); close(done) })
-	r.postOrders()
-	r.awaitWriter(func() {
-		for pause := 2 * blockedTime; !r.writer.settleIfBlocked(); pause = min(2*pause, time.Second) {
-			select {
-			case <-done:
-				return
-			case <-r.torn:
-				return
-			case <-time.After(pause):
-			}
-		}
-	})
-}
-
-// orderAfterPublishes submits the pending publishes before it adds the order, so that the order's commands follow them.
-func (r *reader) orderAfterPublishes(do func(*writer)) {
-	r.postOrders()
-	if err := r.door.Flush(); err != nil {
-		r.logger.Error().Err(err).Msg("a batch was not taken")
-	}
-	r.order(do)
 }
 
 // readMore reads more bytes. A deadline that was only moved to wake the reader is not an error. Only time spent reading counts as client

@@ -221,3 +221,44 @@ func TestDeliveryTagsAreOfTheChannel(t *testing.T) {
 	c.must(c.Ack(3, true), "one ack over two queues")
 	c.must(c.Close(), "channel.close")
 }
+
+// A requeue and a publish on one channel reach the queue in the order in which they were sent, also if they arrive together.
+func TestRequeuesAndPublishesKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	for name, requeue := range map[string]func(amqp.Delivery) error{
+		"nack":   func(d amqp.Delivery) error { return d.Nack(false, true) },
+		"reject": func(d amqp.Delivery) error { return d.Reject(true) },
+	} {
+		c, socket := connectCorked(t)
+		q := c.queue(nil)
+		deliveries := c.consume(q)
+		for i := range 40 {
+			c.publish("", q, "requeued")
+			d, order := c.next(deliveries), [][]string{{"requeued", "new"}, {"new", "requeued"}}[i%2]
+			socket.cork()
+			for _, step := range order {
+				if step == "new" {
+					c.publish("", q, step)
+				} else {
+					c.must(requeue(d), "basic.%s", name)
+				}
+			}
+			equal(t, name, c.nextBodies(deliveries, 2), order)
+		}
+	}
+}
+
+func TestAPublishFollowsWhatWasRecovered(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	q := c.queue(nil)
+	deliveries := c.consume(q)
+	for range 100 {
+		c.publish("", q, "recovered")
+		c.next(deliveries)
+		c.must(c.Recover(true), "basic.recover") //nolint:staticcheck // older clients use it
+		c.publish("", q, "new")
+		equal(t, "order", c.nextBodies(deliveries, 2), []string{"recovered", "new"})
+		c.must(c.Ack(0, true), "basic.ack")
+	}
+}
