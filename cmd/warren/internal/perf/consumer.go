@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/warrenmq/warren/broker/client"
@@ -16,7 +17,7 @@ type consumer struct {
 	*test
 	*conn
 	meter *meter
-	out   []byte // acknowledgements
+	out   []byte // acknowledgements and polls
 	tag   uint64 // of the message being received
 	left  uint64 // bytes of its body to come
 	sent  int64  // when it was due, in nanoseconds since 1970; 0: unknown
@@ -24,6 +25,9 @@ type consumer struct {
 	count uint64 // messages
 	free  int64  // when its work on the last one is done, in nanoseconds since 1970
 	turn  int64  // when its rate allows the next one, in nanoseconds since 1970
+
+	queues []string
+	polled int // which of them is asked next
 }
 
 // newConsumer returns once the broker has registered the consumer of its first queue, so that it gets whatever is published afterwards.
@@ -32,22 +36,18 @@ func (t *test) newConsumer(i int) (*consumer, error) {
 	if t.stream && qos == 0 { // reading a stream requires a prefetch count
 		qos = streamQoS
 	}
-	arguments := protocol.Table{}
-	for key, value := range table(t.consumerArgs) {
-		arguments = append(arguments, protocol.Field{Key: key, Value: value})
-	}
-	if _, said := t.consumerArgs["x-stream-offset"]; t.stream && !said {
-		arguments = append(arguments, protocol.Field{Key: "x-stream-offset", Value: "first"})
-	}
 	queues := t.plan.queues // all of a list, as in PerfTest
 	if t.pattern != "" {
 		queues = []string{t.plan.queueOf(i)}
 	}
 	c, err := t.dial(i, func(c *client.Conn) (err error) {
+		if t.polling {
+			return nil
+		}
 		if qos > 0 {
 			_, err = c.Call(channel, &protocol.BasicQos{PrefetchCount: uint16(qos)})
 		}
-		consume := protocol.BasicConsume{Queue: queues[0], NoAck: t.autoAck && !t.stream, Arguments: arguments.Raw()}
+		consume := protocol.BasicConsume{Queue: queues[0], NoAck: t.autoAck && !t.stream, Arguments: t.consumerArguments()}
 		if err == nil {
 			_, err = c.Call(channel, &consume)
 		}
@@ -57,7 +57,27 @@ func (t *test) newConsumer(i int) (*consumer, error) {
 		}
 		return err
 	})
-	return &consumer{test: t, conn: c, meter: t.meterOf(i)}, err
+	return &consumer{test: t, conn: c, meter: t.meterOf(i), queues: queues}, err
+}
+
+func (o *options) consumerArguments() protocol.RawTable {
+	all := table(o.consumerArgs)
+	if maps.Copy(all, o.ofConsumers); o.stream && all["x-stream-offset"] == nil {
+		all["x-stream-offset"] = "first"
+	}
+	var arguments protocol.Table
+	for key, value := range all {
+		arguments = append(arguments, protocol.Field{Key: key, Value: value})
+	}
+	return arguments.Raw()
+}
+
+// poll asks the next queue for a message, if the consumer polls.
+func (c *consumer) poll() {
+	if c.polling {
+		c.out = protocol.AppendMethodFrame(c.out, channel, &protocol.BasicGet{Queue: c.queues[c.polled], NoAck: c.autoAck})
+		c.polled = (c.polled + 1) % len(c.queues)
+	}
 }
 
 // streamQoS is the default prefetch count of readers of streams.
@@ -80,8 +100,10 @@ func (c *consumer) run(ctx context.Context) error {
 		if c.count == c.cmessages {
 			return errOver
 		}
+		c.poll()
 		return nil
 	}
+	c.poll()
 	for {
 		c.meter.mu.Lock()
 		err := c.frames(take)
@@ -166,6 +188,13 @@ func (c *consumer) hear(f protocol.Frame) error {
 				return errors.New("the broker delivers something that is no message")
 			}
 			c.tag = binary.BigEndian.Uint64(args[1+int(args[0]):])
+		case protocol.BasicGetOkID:
+			var got protocol.BasicGetOk
+			err := got.Decode(args)
+			c.tag = got.DeliveryTag
+			return err
+		case protocol.BasicGetEmptyID:
+			c.poll()
 		case protocol.BasicCancelID:
 			return errors.New("the queue was deleted, or is not available")
 		case protocol.ChannelCloseID, protocol.ConnectionCloseID:
@@ -202,6 +231,10 @@ func (c *consumer) received() {
 		record(c.meter.delivery, took)
 	}
 	if c.autoAck && !c.stream || c.count%uint64(c.ackEvery) != 0 && c.count != c.cmessages {
+		return
+	}
+	if c.nack {
+		c.out = protocol.AppendMethodFrame(c.out, channel, &protocol.BasicNack{DeliveryTag: c.tag, Multiple: c.ackEvery > 1, Requeue: c.requeue})
 		return
 	}
 	c.out = protocol.AppendMethodFrame(c.out, channel, &protocol.BasicAck{DeliveryTag: c.tag, Multiple: c.ackEvery > 1})

@@ -1,6 +1,7 @@
 package perf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/spf13/pflag"
 
 	"github.com/warrenmq/warren/cmd/warren/internal/amqpurl"
@@ -18,38 +20,41 @@ import (
 
 // options are the parsed flags.
 type options struct {
-	flags                          *pflag.FlagSet
-	id                             string
-	uris                           []string
-	producers, consumers           int
-	queue, pattern                 string
-	from, to                       int
-	exchange, kind, key            string
-	randomKey, everyQueue          bool
-	binds                          bool // the exchange is declared, and the queues are bound to it
-	size, sizeSpread               int
-	rate, consumerRate             float64
-	confirm                        int
-	autoAck                        bool
-	ackEvery, qos                  int
-	pmessages, cmessages           uint64
-	lasts, interval                time.Duration
-	warmup, startDelay             time.Duration
-	flag                           []string
-	autoDelete, predeclared        bool
-	quorum, stream                 bool
-	queueArgs, consumerArgs, props map[string]string
-	variableRate, variableSize     []string
-	latency                        time.Duration
-	rates, sizes                   cycle
-	json, html, csv                string
+	flags                           *pflag.FlagSet
+	id                              string
+	uris                            []string
+	producers, consumers            int
+	queue, pattern                  string
+	from, to                        int
+	exchange, kind, key             string
+	randomKey, everyQueue           bool
+	binds                           bool // the exchange is declared, and the queues are bound to it
+	size, sizeSpread                int
+	rate, consumerRate              float64
+	confirm                         int
+	autoAck, polling, nack, requeue bool
+	ackEvery, qos                   int
+	pmessages, cmessages            uint64
+	lasts, interval                 time.Duration
+	warmup, startDelay              time.Duration
+	flag                            []string
+	autoDelete, predeclared         bool
+	quorum, stream                  bool
+	queueArgs, consumerArgs, props  map[string]string
+	ofQueues, ofConsumers           amqp.Table // arguments that have flags of their own
+	variableRate, variableSize      []string
+	latency                         time.Duration
+	rates, sizes                    cycle
+	json, html, csv                 string
 }
 
 // longForms maps PerfTest's short flags of more than one letter to long flags.
 var longForms = map[string]string{
 	"-ad": "--auto-delete", "-ca": "--consumer-args", "-mp": "--message-properties", "-qa": "--queue-args", "-qp": "--queue-pattern",
 	"-qpf": "--queue-pattern-from", "-qpt": "--queue-pattern-to", "-qq": "--quorum-queue", "-sq": "--stream-queue", "-vr": "--variable-rate",
-	"-vs": "--variable-size", "-prsd": "--producer-random-start-delay", "-?": "--help",
+	"-vs": "--variable-size", "-prsd": "--producer-random-start-delay", "-?": "--help", "-po": "--polling", "-na": "--nack", "-re": "--requeue",
+	"-mlb": "--max-length-bytes", "-smssb": "--stream-max-segment-size-bytes", "-ma": "--max-age", "-ll": "--leader-locator",
+	"-sco": "--stream-consumer-offset",
 }
 
 // severalLetters matches all such forms.
@@ -77,9 +82,7 @@ func parse(args []string) (*options, error) {
 	f.Float64VarP(&o.rate, "rate", "r", -1, "messages per second for each producer; -1: unlimited")
 	f.Float64VarP(&o.consumerRate, "consumer-rate", "R", -1, "maximum messages per second for each consumer")
 	f.IntVarP(&o.confirm, "confirm", "c", -1, "use confirms, with at most this many messages unconfirmed")
-	f.BoolVarP(&o.autoAck, "autoack", "a", false, "consume without acknowledgements")
-	f.IntVarP(&o.ackEvery, "multi-ack-every", "A", 1, "acknowledge this many messages at once")
-	f.IntVarP(&o.qos, "qos", "q", 0, "prefetch count of consumers; 0: no limit")
+	o.ackFlags()
 	f.StringArrayVarP(&o.flag, "flag", "f", nil, "persistent, mandatory; may be given twice")
 	f.Float64VarP(&seconds, "time", "z", 0, "duration in seconds; 0: until interrupted")
 	f.Float64Var(&warmup, "warmup", 0, "seconds of load before the measurement, which the result leaves out")
@@ -94,6 +97,7 @@ func parse(args []string) (*options, error) {
 	f.BoolVar(&o.quorum, "quorum-queue", false, "quorum queues; also -qq")
 	f.BoolVar(&o.stream, "stream-queue", false, "streams, read from their beginning; also -sq")
 	f.BoolVar(&o.autoDelete, "auto-delete", true, "delete queues after their last consumer, except quorum queues and streams; also -ad")
+	o.argumentFlags()
 	f.StringToStringVar(&o.queueArgs, "queue-args", nil, "arguments of queues: x-max-length=10000,...; also -qa")
 	f.StringToStringVar(&o.consumerArgs, "consumer-args", nil, "arguments of consumers; also -ca")
 	f.StringToStringVar(&o.props, "message-properties", nil, "priority=5,contentType=text/plain,...; other names become headers; also -mp")
@@ -123,7 +127,32 @@ func parse(args []string) (*options, error) {
 		o.id = fmt.Sprintf("test-%s-%03d", now.Format("150405"), now.Nanosecond()/1e6)
 	}
 	o.route()
-	return o, o.check()
+	return o, cmp.Or(o.check(), o.checkAcks())
+}
+
+// ackFlags adds the flags for how consumers take and settle messages.
+func (o *options) ackFlags() {
+	f := o.flags
+	f.BoolVarP(&o.autoAck, "autoack", "a", false, "consume without acknowledgements")
+	f.IntVarP(&o.ackEvery, "multi-ack-every", "A", 1, "acknowledge this many messages at once")
+	f.IntVarP(&o.qos, "qos", "q", 0, "prefetch count of consumers; 0: no limit")
+	f.BoolVar(&o.polling, "polling", false, "consumers ask for each message with basic.get; also -po")
+	f.BoolVar(&o.nack, "nack", false, "consumers answer with basic.nack; also -na")
+	f.BoolVar(&o.requeue, "requeue", true, "with --nack, the messages are requeued; also -re")
+}
+
+func (o *options) checkAcks() error {
+	switch {
+	case o.ackEvery < 1:
+		return errors.New("--multi-ack-every: at least 1")
+	case o.qos < 0 || o.qos > 65535:
+		return errors.New("--qos: 0 to 65535")
+	case o.qos > 0 && o.qos < o.ackEvery && !o.autoAck:
+		return fmt.Errorf("--qos %d is less than --multi-ack-every %d: consumers would wait for ever", o.qos, o.ackEvery)
+	case o.nack && o.autoAck:
+		return errors.New("--nack and --autoack: a message without an acknowledgement cannot be refused")
+	}
+	return nil
 }
 
 // route chooses the exchange and the routing key where the flags leave them open. Like PerfTest, it binds even predeclared queues to the
@@ -155,7 +184,7 @@ func expandFlags(args []string) []string {
 		} else if severalLetters.MatchString(name) {
 			a = "-" + a
 		}
-		if n := len(list); (a == "true" || a == "false") && n > 0 && list[n-1] == "--auto-delete" { // PerfTest's takes a value
+		if n := len(list); (a == "true" || a == "false") && n > 0 && (list[n-1] == "--auto-delete" || list[n-1] == "--requeue") { // PerfTest's take a value
 			list[n-1] += "=" + a
 			continue
 		}
@@ -189,12 +218,6 @@ func (o *options) check() (err error) {
 		return errors.New("--time, --warmup and --producer-random-start-delay: 0 seconds or more")
 	case o.interval <= 0:
 		return errors.New("--interval: at least 1 second")
-	case o.ackEvery < 1:
-		return errors.New("--multi-ack-every: at least 1")
-	case o.qos < 0 || o.qos > 65535:
-		return errors.New("--qos: 0 to 65535")
-	case o.qos > 0 && o.qos < o.ackEvery && !o.autoAck:
-		return fmt.Errorf("--qos %d is less than --multi-ack-every %d: consumers would wait for ever", o.qos, o.ackEvery)
 	case o.quorum && o.stream:
 		return errors.New("--quorum-queue and --stream-queue: a queue is one of them")
 	case o.queue != "" && slices.Contains(strings.Split(o.queue, ","), ""):

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -93,6 +94,7 @@ func (t *test) declareOne(ch *amqp.Channel, q string) error {
 		return nil
 	}
 	arguments := table(t.queueArgs)
+	maps.Copy(arguments, t.ofQueues)
 	lasts := t.quorum || t.stream
 	if t.quorum {
 		arguments["x-queue-type"] = "quorum"
