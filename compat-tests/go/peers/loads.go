@@ -26,6 +26,7 @@ const (
 	batched = " -f persistent -c 1000 -q 1000 -A 100"
 	single  = " -f persistent -c 100 -q 100"
 	backlog = "-s 100 -f persistent -c 5000 -y 0"
+	mixed   = "-s 500 --size-spread 1000 -f persistent -c 20000 -y 0 -z 30"
 	thirty  = " -qq -c 100 -q 100 -A 10 -x 30 -y 30 -qpt 30"
 )
 
@@ -65,7 +66,11 @@ var loads = slices.Concat([]load{
 	{name: "topic, 1 binding, transient", flags: "-s 16 -a -c 1000 -e @ -t topic -k orders.eu.new"},
 	{name: "topic, 10,000 bindings, transient", flags: "-s 16 -a -c 1000 -e @ -t topic -k orders.eu.new", prepare: bindings},
 	{name: "100 B, publish only", flags: backlog},
-	{name: "100 B, drain a backlog", flags: "-s 100 -f persistent -x 0 -q 1000 -A 100", measure: (*turn).drain},
+	{name: "100 B, drain a backlog", flags: "-s 100 -f persistent -x 0 -q 1000 -A 100", measure: drain(backlog)},
+	{name: "drain with a prefetch of 1", flags: "-s 100 -f persistent -x 0 -q 1", measure: drain(backlog)},
+	{name: "drain with basic.get", flags: "-s 100 -f persistent -x 0 -po", measure: drain(backlog)},
+	{name: "drain 200 queues of mixed sizes", flags: "-s 1000 -f persistent -x 0 -y 200 -qpt 200 -q 10 -A 5", measure: drain(mixed + " -x 200 -qpt 200 -C 2500")},
+	{name: "drain one of 50 queues that were filled together", flags: "-s 1000 -f persistent -x 0 -qpt 50 -q 1000 -A 100", measure: drain(mixed + " -qpt 50 --every-queue -C 1000000")},
 	{name: overTLS + "16 B, transient, no confirms", flags: "-s 16 -a"},
 	{name: overTLS + "1 KiB", flags: "-s 1024" + batched},
 	{name: "1,000 a second", flags: "-s 1024 -f persistent -c 1000 -r 1000"},

@@ -157,15 +157,17 @@ func (t *turn) perf(flags string) (f figures, err error) {
 	return f, nil
 }
 
-// drain fills a queue for the duration of a load, and measures how fast it is emptied.
-func (t *turn) drain() (figures, error) {
-	filled, err := t.perf(backlog + " --warmup 0")
-	if err != nil {
-		return filled, err
+// drain returns a measurement of how fast queues are emptied that were filled evenly by these flags.
+func drain(fill string) func(*turn) (figures, error) {
+	return func(t *turn) (figures, error) {
+		filled, err := t.perf(fill + " --warmup 0")
+		if err != nil {
+			return filled, err
+		}
+		f, err := t.perf(fmt.Sprintf("%s --warmup 0 -D %d", t.load.flags, int(filled.Count)/t.load.value("-qpt")))
+		f.Delivery50, f.Delivery99 = 0, 0 // they are the age of the backlog
+		return f, err
 	}
-	f, err := t.perf(fmt.Sprintf("%s --warmup 0 -D %.0f", t.load.flags, filled.Count))
-	f.Delivery50, f.Delivery99 = 0, 0 // they are the age of the backlog
-	return f, err
 }
 
 // churn makes four clients connect and disconnect repeatedly.
