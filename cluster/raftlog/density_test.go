@@ -14,7 +14,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/warrenmq/warren/store/oplog"
-	"github.com/warrenmq/warren/store/values"
 )
 
 // meteredFS counts the reads of the value log. With spoilt, each has a wrong bit.
@@ -31,7 +30,7 @@ type meteredFile struct {
 
 func (fs *meteredFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := fs.FS.Open(name, opts...)
-	if err != nil || !strings.HasSuffix(name, values.Ending) {
+	if err != nil || !strings.HasSuffix(name, ".values") {
 		return f, err
 	}
 	return &meteredFile{f, fs}, nil
