@@ -29,8 +29,14 @@ func TestAPublisherYieldsToConsumers(t *testing.T) {
 				publisher.send(1, &protocol.ConfirmSelect{})
 				want[*protocol.ConfirmSelectOk](publisher)
 			}
-			publisher.flood(1, messages, size)
-			synctest.Wait()
+			go func() {
+				one := publishesTo("q", 1, 1, size)
+				for range messages {
+					_, _ = publisher.conn.Write(one) // the test may end first
+					time.Sleep(time.Nanosecond)      // the group catches up: a publisher does not wait to hear of a durable backlog
+				}
+			}()
+			time.Sleep(yieldPause / 2)
 			if ready := n.ready("q"); (ready < messages/3) != c.yields {
 				t.Errorf("%+v: %d of %d messages are taken at once", c, ready, messages)
 			}
