@@ -20,6 +20,10 @@ const (
 	logBlock = 4 << 10
 	// logBuffer is the maximum size of one write.
 	logBuffer = 2 << 20
+	// logAhead is how many zeros follow a write that grows the file, and logShort the longest write that gets them. Behind longer ones
+	// they would spare too few syncs to pay for writing everything twice.
+	logAhead = 128 << 10
+	logShort = 32 << 10
 )
 
 // logFile is the current file of the write-ahead log. It buffers the writes between two syncs, and writes them with direct I/O: the log is
@@ -27,6 +31,9 @@ const (
 //
 // Direct I/O writes whole blocks. The last one is padded with zeros, which Pebble reads as the end of the log, and is rewritten by the next
 // flush. If the file system has no direct I/O, the same bytes go through the page cache.
+//
+// A sync that follows a write to a new block has to commit the file system's journal too, which takes several times as long. Preallocation
+// does not prevent that: the block must have been written. So the file grows in steps, by further zeros.
 //
 // owner: Pebble's log writer, except for name, place, began, before, end and lost
 type logFile struct {
@@ -41,15 +48,20 @@ type logFile struct {
 	memory []byte       // backs buffer; borrowed
 	buffer []byte       // the log from offset on
 	offset int64
+	size   int64 // of the file
 	direct bool
 }
 
 func newLogFile(f vfs.File, name string, d *disk) *logFile {
 	memory := scratch.Get(logBuffer + logBlock)
-	return &logFile{
+	log := &logFile{
 		File: f, disk: d, name: name, began: d.now(), before: d.values.Appended(),
 		memory: memory, buffer: aligned(memory, logBuffer), direct: setDirect(f.Fd(), true),
 	}
+	if info, err := f.Stat(); err == nil { // otherwise a reused file gets zeros that it does not need
+		log.size = info.Size()
+	}
+	return log
 }
 
 // aligned returns an empty slice of memory with capacity size, at an address that is a multiple of logBlock.
@@ -83,10 +95,14 @@ func (f *logFile) flush() error {
 	if err := f.disk.values.Sync(); err != nil {
 		return err
 	}
-	blocks := f.buffer[:(length+logBlock-1)/logBlock*logBlock]
-	clear(blocks[length:])
 	f.detectLoss()
-	if err := f.writeBlocks(blocks); err != nil {
+	blocks := (length + logBlock - 1) / logBlock * logBlock
+	zeros := f.zerosAhead(blocks)
+	err := f.writeBlocks(blocks + zeros)
+	if zeros > 0 && errors.Is(err, syscall.ENOSPC) {
+		err = f.writeBlocks(blocks)
+	}
+	if err != nil {
 		return err
 	}
 	f.end.Store(end)
@@ -96,12 +112,26 @@ func (f *logFile) flush() error {
 	return nil
 }
 
-// writeBlocks falls back to buffered I/O if the disk rejects direct I/O, as one with larger sectors does.
-func (f *logFile) writeBlocks(blocks []byte) error {
+// zerosAhead returns how many zeros are to follow a write of this many bytes. They at most double a short file.
+func (f *logFile) zerosAhead(bytes int) int {
+	if bytes > logShort || f.offset+int64(bytes) <= f.size {
+		return 0
+	}
+	return int(min(f.offset, logAhead))
+}
+
+// writeBlocks writes the buffer, padded with zeros to this many bytes. It falls back to buffered I/O if the disk rejects direct I/O, as one
+// with larger sectors does.
+func (f *logFile) writeBlocks(bytes int) error {
+	blocks := f.buffer[:bytes]
+	clear(blocks[len(f.buffer):])
 	_, err := f.WriteAt(blocks, f.offset)
 	if f.direct && errors.Is(err, syscall.EINVAL) && setDirect(f.Fd(), false) {
 		f.direct = false
 		_, err = f.WriteAt(blocks, f.offset)
+	}
+	if err == nil {
+		f.size = max(f.size, f.offset+int64(bytes))
 	}
 	return err
 }

@@ -2,12 +2,15 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -42,9 +45,65 @@ func TestASyncedLogHasAllItsBytes(t *testing.T) {
 				got, err := os.ReadFile(path)
 				must(t, err)
 				rest, has := bytes.CutPrefix(got, want)
-				if !has || len(rest) >= logBlock || bytes.Count(rest, []byte{0}) < len(rest) {
+				if !has || len(rest) >= logBlock+logAhead || bytes.Count(rest, []byte{0}) < len(rest) {
 					t.Fatalf("round %d: %d bytes are written, and the file's %d are others", round, len(want), len(got))
 				}
+			}
+			must(t, log.Close())
+		})
+	}
+}
+
+// countedFile counts the writes that grow a file, and all bytes. Beyond room it fails, after writing what fits.
+type countedFile struct {
+	vfs.File
+	size, room  int64
+	grew, bytes int
+}
+
+func (f *countedFile) WriteAt(p []byte, at int64) (int, error) {
+	if at+int64(len(p)) > f.room {
+		n, _ := f.WriteAt(p[:f.room-at], at)
+		return n, syscall.ENOSPC
+	}
+	if end := at + int64(len(p)); end > f.size {
+		f.size, f.grew = end, f.grew+1
+	}
+	f.bytes += len(p)
+	return f.File.WriteAt(p, at)
+}
+
+// TestFewSyncsGrowTheLog: those that do wait for the file system's journal. Zeros that spare this must not cost where they gain nothing, or
+// be the reason why a disk is full.
+func TestFewSyncsGrowTheLog(t *testing.T) {
+	const total = 4 << 20
+	for name, c := range map[string]struct {
+		each, reused, room  int64
+		grewMost, bytesMost int
+	}{
+		"short writes":         {each: logBlock, room: 2 * total, grewMost: 40, bytesMost: 2*total + logAhead},
+		"long writes":          {each: 2 * logShort, room: 2 * total, grewMost: 64, bytesMost: total},
+		"a reused file":        {each: logBlock, reused: total, room: 2 * total, bytesMost: total},
+		"a disk that it fills": {each: logBlock, room: total, grewMost: 40, bytesMost: 3 * total},
+	} {
+		t.Run(name, func(t *testing.T) {
+			file, err := vfs.NewMem().OpenReadWrite("000001.log", logCategory)
+			must(t, err)
+			_, err = file.WriteAt(make([]byte, c.reused), 0)
+			must(t, err)
+			counted := &countedFile{File: file, size: c.reused, room: c.room}
+			log := newLogFile(counted, "000001.log", &disk{now: time.Now, values: &values.Log{}})
+			want, got := make([]byte, total), make([]byte, total)
+			_, _ = rand.NewChaCha8([32]byte{}).Read(want) // it has no errors
+			for data := range slices.Chunk(want, int(c.each)) {
+				_, err := log.Write(data)
+				must(t, errors.Join(err, log.SyncData()))
+			}
+			if _, err := file.ReadAt(got, 0); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("the file has other bytes: %v", err)
+			}
+			if counted.grew > c.grewMost || counted.bytes > c.bytesMost {
+				t.Errorf("%d of %d writes grew the file, and all had %d bytes", counted.grew, total/c.each, counted.bytes)
 			}
 			must(t, log.Close())
 		})
