@@ -100,7 +100,7 @@ func seeLists(t *testing.T, c *trio) {
 					seen++
 					leaders[fmt.Sprint(row["leader"])] = true
 				}
-				if _, err := fmt.Sscanf(fmt.Sprint(row["name"]), "own%d", &n); err == nil && row["pid"] != fmt.Sprint("n", n%3+1) {
+				if _, err := fmt.Sscanf(fmt.Sprint(row["name"]), "own%d", &n); err == nil && (row["pid"] != fmt.Sprint("n", n%3+1) || row["leader"] != row["pid"]) {
 					t.Errorf("node %d shows %v", node+1, row)
 				}
 			}

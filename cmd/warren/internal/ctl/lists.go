@@ -137,6 +137,11 @@ var listings = []listing{
 func queuesListed(c *call) ([]object, error) {
 	online, offline := c.has("online"), c.has("offline")
 	rows, err := queuesThat(c, func(q object) bool { return online == offline || offline == isOffline(q) })
+	for _, q := range rows {
+		if q["leader"] == nil && !isOffline(q) { // of a classic queue the API has only the node
+			q["leader"] = q["node"]
+		}
+	}
 	if err == nil && slices.ContainsFunc(wanted(c.args), func(name string) bool { return strings.Contains(name, "_consumer_") }) {
 		err = addSoleConsumers(c, rows)
 	}
@@ -165,6 +170,9 @@ func offlineQueues(c *call) ([]object, error) { return queuesThat(c, isOffline) 
 // queuesThat returns the wanted queues of the vhost; with --local, only those that the node leads.
 func queuesThat(c *call, wanted func(object) bool) ([]object, error) {
 	path := api("queues", c.host()) + "?columns=" + fieldsOf(c.cmd.columns.chosen(c)) + ",state"
+	if c.has("local") || strings.Contains(path, ",leader") {
+		path += ",node"
+	}
 	if !c.has("local") {
 		return fetchMatching(c, path, wanted)
 	}
@@ -172,7 +180,7 @@ func queuesThat(c *call, wanted func(object) bool) ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fetchMatching(c, path+",node", func(q object) bool { return q["node"] == node && wanted(q) })
+	return fetchMatching(c, path, func(q object) bool { return q["node"] == node && wanted(q) })
 }
 
 // isOffline reports whether the broker considers a queue unavailable.
