@@ -50,6 +50,20 @@ func (v *Values) Taking(later *Values) *Values {
 	return &taken
 }
 
+// Overridden returns the same values, except for some that a command has set. Their keys must be in List.
+func (v *Values) Overridden(texts map[string]string) (*Values, error) {
+	with := *v
+	with.set = maps.Clone(v.set)
+	for key, text := range texts {
+		s := Find(key)
+		if err := s.check(text); err != nil {
+			return nil, fmt.Errorf("%s: %q %w", key, text, err)
+		}
+		with.set[key] = Value{Key: key, Text: text, Where: "a command", Setting: s, from: fromFlag}
+	}
+	return &with, nil
+}
+
 // loginProtectionKeys are the prefixes of the reloadable settings that protect logins.
 var loginProtectionKeys = []string{"loopback_users", "login_failures_", "password_hash"}
 

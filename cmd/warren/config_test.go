@@ -221,9 +221,9 @@ func (p *process) hangUp(says string) {
 	eventually(p.t, "the log says "+says, func() bool { return strings.Count(p.stdout.String(), says) > before })
 }
 
-// TestTLS: a listener beside the plain one, and behind a proxy.
-func TestTLS(t *testing.T) {
-	dir := t.TempDir()
+// selfSigned writes cert.pem and key.pem for localhost, and returns the certificate.
+func selfSigned(t *testing.T, dir string) []byte {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -242,6 +242,13 @@ func TestTLS(t *testing.T) {
 	}
 	write(t, dir, "cert.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
 	write(t, dir, "key.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw})))
+	return der
+}
+
+// TestTLS: a listener beside the plain one, and behind a proxy.
+func TestTLS(t *testing.T) {
+	dir := t.TempDir()
+	der := selfSigned(t, dir)
 	write(t, dir, "c.conf", "listeners.tcp.default = 127.0.0.1:0\nlisteners.ssl.default = 127.0.0.1:0\n"+
 		"ssl_options.certfile = cert.pem\nssl_options.keyfile = key.pem\nproxy_protocol = true\nmanagement.ssl.ip = 127.0.0.1\nmanagement.ssl.port = 0\n"+
 		"prometheus.ssl.ip = 127.0.0.1\nprometheus.ssl.port = 0\n")

@@ -19,41 +19,44 @@ var overridable = map[string]string{
 	"disk_free_limit.absolute": "", "disk_free_limit.relative": "disk_free_limit.absolute",
 }
 
-// override changes settings until the broker stops; an empty value restores that of the start. The other settings are reloaded, as by
-// SIGHUP. The new values are in force if it succeeds, and discarded if it fails.
-func (s *server) override(ctx context.Context, wishes map[string]string) error {
-	set := map[string]string{}
-	for key, value := range wishes {
-		absolute, known := overridable[key]
-		if !known {
-			return fmt.Errorf("%s cannot be changed while the broker runs", key)
-		}
-		if absolute != "" {
-			bytes, err := shareOfMemory(s.settings(), key, value)
-			if err != nil {
-				return fmt.Errorf("%s: %w", key, err)
-			}
-			key, value = absolute, strconv.FormatUint(bytes, 10)
-		}
-		if key == "vm_memory_high_watermark.absolute" && settings.IsZeroSize(value) {
-			value = "1" // as in shareOfMemory
-		}
-		if value == "" {
-			value = s.typed[key]
-		}
-		set[key] = value
-	}
+// override changes settings until the broker stops; nil restores the configured value. It reads no file: these are commands for an
+// emergency, which a half-edited configuration or certificate must not hold up. If it fails, nothing has changed.
+func (s *server) override(ctx context.Context, wishes map[string]*string) error {
 	return s.inTurn(ctx, func() error {
-		from := s.from
-		from.Flags = map[string]string{}
-		maps.Copy(from.Flags, s.from.Flags)
-		for key, value := range set {
-			if from.Flags[key] = value; value == "" {
-				delete(from.Flags, key)
+		overrides := map[string]string{}
+		maps.Copy(overrides, s.overrides)
+		for key, value := range wishes {
+			if err := s.noteOverride(overrides, key, value); err != nil {
+				return err
 			}
 		}
-		return s.reload(from)
+		defer s.logTaken(s.settings())
+		return s.apply(s.configured, overrides)
 	})
+}
+
+// noteOverride enters a wish into overrides, as an absolute value.
+func (s *server) noteOverride(overrides map[string]string, key string, wish *string) error {
+	absolute, known := overridable[key]
+	switch {
+	case !known:
+		return fmt.Errorf("%s cannot be changed while the broker runs", key)
+	case wish == nil:
+		delete(overrides, key)
+	case *wish == "":
+		return fmt.Errorf("%s: the value is empty", key)
+	case absolute != "":
+		bytes, err := shareOfMemory(s.settings(), key, *wish)
+		if err != nil {
+			return fmt.Errorf("%s: %w", key, err)
+		}
+		overrides[absolute] = strconv.FormatUint(bytes, 10)
+	case key == "vm_memory_high_watermark.absolute" && settings.IsZeroSize(*wish):
+		overrides[key] = "1" // as in shareOfMemory
+	default:
+		overrides[key] = *wish
+	}
+	return nil
 }
 
 // shareOfMemory returns ratio times the total memory, in bytes. 0 yields one byte: a limit that is always reached, rather than no limit.
@@ -73,7 +76,7 @@ func shareOfMemory(v *settings.Values, key, ratio string) (uint64, error) {
 }
 
 func (o *operator) override(w http.ResponseWriter, r *http.Request) {
-	var wishes map[string]string
+	var wishes map[string]*string
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<10)).Decode(&wishes)
 	if err == nil {
 		err = o.server.override(r.Context(), wishes)

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"net"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -35,4 +37,42 @@ func TestLimitsChange(t *testing.T) {
 		t.Errorf("the heartbeat is gone: %s", out)
 	}
 	p.stop()
+}
+
+// TestLimitsChangeWhateverTheFilesSay: an operator needs these commands in an emergency. They neither fail for a file that is half
+// written, nor put in force what somebody has saved there and not yet reloaded.
+func TestLimitsChangeWhateverTheFilesSay(t *testing.T) {
+	const settings, limit = "disk_free_limit.absolute = 3MB\nlisteners.ssl.1 = 127.0.0.1:0\n", "disk_free_limit.absolute"
+	for file, broken := range map[string]string{
+		"c.conf": "channel_max = none\n", "conf.d/later.conf": "heartbeat = 7\n", "cert.pem": "-----BEGIN CERT", "key": "half a key",
+	} {
+		t.Run(file, func(t *testing.T) {
+			key := newKey(t, 1)
+			dir := filepath.Dir(key)
+			data := filepath.Join(dir, "data")
+			selfSigned(t, dir)
+			config := write(t, dir, "c.conf", settings+"ssl_options.certfile = cert.pem\nssl_options.keyfile = key.pem\n")
+			p := run(t, dir, "--data-dir", data, "--config", config, "--encryption-key-file", key)
+			administer(t, data, "set_disk_free_limit", "2MB")
+			administer(t, data, "rotate_logs") // which keeps it
+			administer(t, data, "set_log_level", "debug")
+			write(t, dir, file, broken)
+			administer(t, data, "set_vm_memory_high_watermark", "absolute", "1GB")
+			refusedCtl(t, data, "the value is empty", "set_disk_free_limit", "")
+			for key, want := range map[string]string{limit: "2MB", "vm_memory_high_watermark.absolute": "1GB", "heartbeat": "60"} {
+				if got := inForce(t, data, key); got != want {
+					t.Errorf("%s is %s, want %s", key, got, want)
+				}
+			}
+			if administer(t, data, "activate_free_disk_space_monitoring"); inForce(t, data, limit) != "3MB" {
+				t.Errorf("%s is not back at its configured value", limit)
+			}
+			probe, err := net.Dial("tcp", p.addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = probe.Close()
+			p.says("DBG connection closed") // the level of the log has stayed too
+		})
+	}
 }

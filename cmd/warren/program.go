@@ -170,7 +170,7 @@ func (p *program) run(ctx context.Context) error {
 // startBroker starts a broker, and announces that it is ready. If that fails, nothing of the broker is left open.
 func (p *program) startBroker(ctx context.Context) error {
 	s := &server{
-		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
+		from: p.from, configured: p.values, values: p.values, journal: p.journal, logger: p.logger,
 		stop: p.stop, damage: &p.damage, founds: p.founds, remote: p.remote, hangUp: p.reload,
 		takesNodes: p.takesNodes, again: p.served,
 	}
@@ -289,7 +289,7 @@ func (p *program) reload() error {
 	var err error
 	switch {
 	case p.running != nil:
-		err = p.running.reload(p.running.from)
+		err = p.running.reload()
 	case p.search != nil:
 		p.logger.Warn().Msg("the node waits for its peers: rabbitmqctl start_app reads the settings again")
 	default:

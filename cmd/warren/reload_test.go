@@ -38,7 +38,7 @@ func TestAReloadThatFailsIsSaidToWhoAsks(t *testing.T) {
 	}
 	refusedCtl(t, data, "the log file "+log, "rotate_logs")
 	write(t, filepath.Dir(key), "key", "half a key")
-	refusedCtl(t, data, "the master key in", "set_disk_free_limit", "1MB")
+	refusedCtl(t, data, "the master key in", "rotate_logs")
 }
 
 // TestTheOldMasterKeyCanGoOnceRotateLogsHasSucceeded, as a script would have it.

@@ -56,7 +56,8 @@ type server struct {
 	from       settings.Sources                          // of the settings in force; used only through inTurn
 	waits      func() error                              // called when the node holds its data directory and may wait long for other nodes
 	takesNodes func(name string) error                   // fails while no node can join this one
-	typed      map[string]string                         // the flags at the start
+	configured *settings.Values                          // the settings in force, without overrides; used only through inTurn
+	overrides  map[string]string                         // what commands have set, by key; the same
 
 	mu     sync.Mutex // guards what follows
 	values *settings.Values

@@ -39,20 +39,18 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	c := broker.Config{
 		NodeName: v.Text("node_name"), ClusterName: v.Text("cluster_name"), RenameCluster: v.Text("cluster_name") != "", DefaultQueueType: v.Text("default_queue_type"),
 		MaxConnections: v.Int("max_connections"), Anonymous: anonymous(v), AnonymousPassword: v.Text("anonymous_login_pass"),
-		TargetNodes: v.Int("cluster_formation.target_cluster_size_hint"), DataDir: v.Text("data_dir"), WithoutDefaults: HasDefinitions(v),
+		TargetNodes: v.Int("cluster_formation.target_cluster_size_hint"), WithoutDefaults: HasDefinitions(v),
 		ClusterTags: named(v, "cluster_tags.$name"), NodeTags: named(v, "node_tags.$name"), EventVHost: v.Text("event_exchange.vhost"),
-		RelaxedRedeclaration: v.Boolean("quorum_queue.property_equivalence.relaxed_checks_on_redeclaration"), Session: connections(v),
+		RelaxedRedeclaration: v.Boolean("quorum_queue.property_equivalence.relaxed_checks_on_redeclaration"),
 		Caps: broker.Caps{
 			VHosts: v.Number("vhost_max"), Exchanges: v.Number("cluster_exchange_limit"), Queues: v.Number("cluster_queue_limit"),
 			Channels: v.Int("channel_max_per_node"),
 		},
-		LoopbackOnly: loopbackOnly(v), PasswordHash: hashes[v.Text("password_hash")], Permit: permitted(v),
-		LoginLimits: auth.Limits{Address: v.Int("login_failures_address"), User: v.Int("login_failures_user")},
+		Permit: permitted(v),
 	}
 	if c.ConsumerTimeout = milliseconds(v, "consumer_timeout"); c.ConsumerTimeout == 0 {
 		c.ConsumerTimeout = -time.Millisecond // undefined, infinity
 	}
-	c.NoHeartbeat = c.Session.Heartbeat == 0
 	c.Mechanisms = texts(v, "auth_mechanisms.$name")
 	c.Usage = broker.UsageSettings{On: v.Boolean("usage.enabled"), Keep: v.Duration("usage.keep")}
 	c.Encryption.Always = v.Boolean("encryption.new_vhosts")
@@ -71,7 +69,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	if c.VHostPolicies, err = vhostPolicies(v); err != nil {
 		return c, err
 	}
-	if c.MemoryLimit, c.DiskFreeLimit, err = Alarms(v); err != nil {
+	if err = Reloadable(v, &c); err != nil {
 		return c, err
 	}
 	if c.Listeners, err = listeners(v, trusted, failed); err != nil {
@@ -93,6 +91,15 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	c.MetricsIfFree = !v.Said("metrics_listen") && !v.Said("metrics_listen_tls") && !v.Said("prometheus.tcp.listener") &&
 		!saidAny(v, "prometheus.tcp") && !saidAny(v, "prometheus.ssl") && !v.Said("prometheus.ssl.certfile")
 	return c, err
+}
+
+// Reloadable sets the fields that broker.Broker.Reload takes. It reads none of the files that the settings name.
+func Reloadable(v *settings.Values, c *broker.Config) (err error) {
+	c.Session, c.LoopbackOnly, c.PasswordHash = connections(v), loopbackOnly(v), hashes[v.Text("password_hash")]
+	c.NoHeartbeat, c.DataDir = c.Session.Heartbeat == 0, v.Text("data_dir")
+	c.LoginLimits = auth.Limits{Address: v.Int("login_failures_address"), User: v.Int("login_failures_user")}
+	c.MemoryLimit, c.DiskFreeLimit, err = Alarms(v)
+	return err
 }
 
 // connections returns the settings of AMQP connections.
