@@ -333,7 +333,9 @@ func (g *groups) endDeadSessions(of *group.Group) {
 func (b *Broker) Arrange(groups map[uint64]Placement) error { return b.groups.copies.Arrange(groups) }
 
 // replied handles a direct reply from another node.
-func (b *Broker) replied(name, props, body []byte) { b.env.Load().Replies.Take(name, props, body) }
+func (b *Broker) replied(names []string, key, props, body []byte) {
+	b.env.Load().Replies.Take(names, key, props, body)
+}
 
 // others returns the other live nodes.
 func (g *groups) others() (list []uint64) {

@@ -45,6 +45,8 @@ func TestADirectReplyStaysInItsVHost(t *testing.T) {
 			expect[*protocol.BasicReturn](c, 1)
 			c.content(1)
 		}
+		named := protocol.Table{{Key: "CC", Value: protocol.Array{name}}}.Raw()
+		c.publish(1, message{key: "nobody", properties: protocol.PropertyList{Present: protocol.FlagHeaders, Headers: named}, body: "copied, " + vhost})
 		c.transacting(2)
 		c.publish(2, message{key: name, body: "committed, " + vhost})
 		c.commit(2)
@@ -55,9 +57,9 @@ func TestADirectReplyStaysInItsVHost(t *testing.T) {
 		c.publish(3, message{key: q, body: "dead, " + vhost})
 		c.quiet(3)
 	}
-	for _, body := range []string{"plain, /", "committed, /", "dead, /"} {
-		if d, got := asker.delivery(1); got != body || string(d.RoutingKey) != name {
-			t.Errorf("got %q, want %q", got, body)
+	for _, want := range []struct{ body, key string }{{"plain, /", name}, {"copied, /", "nobody"}, {"committed, /", name}, {"dead, /", name}} {
+		if d, got := asker.delivery(1); got != want.body || string(d.RoutingKey) != want.key {
+			t.Errorf("got %q, want %q", got, want.body)
 		}
 	}
 }

@@ -118,7 +118,7 @@ func outboxesOn(t *testing.T, host oplog.Host, to dispatch.Groups, queues int) (
 	}
 	f = New(&Env{
 		Catalog: editor.Catalog, Groups: to, Inboxes: inboxes, Clock: func() int64 { return 1000 },
-		Reply: func(string, *message.Message) bool { return false }, Logger: zerolog.Nop(),
+		Reply: func(string, *message.Message, []string) bool { return false }, Logger: zerolog.Nop(),
 	}, source, func(func()) {}) // the test runs it
 	for _, id := range ids {
 		f.outbox(id).more = true

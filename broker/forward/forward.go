@@ -33,8 +33,9 @@ type Env struct {
 	Groups  dispatch.Groups
 	Inboxes *group.Inboxes
 	Clock   func() int64 // milliseconds since the epoch
-	// Reply delivers a message to the channel of a vhost that waits for direct replies under its routing key, and reports whether there is one.
-	Reply func(vhost string, m *message.Message) bool
+	// Reply delivers a message to the channels of a vhost that wait for direct replies under its routing key or one of more, and reports
+	// whether there is one.
+	Reply func(vhost string, m *message.Message, more []string) bool
 	Keys  *sealing.Keys // of encrypted vhosts; nil: there are none
 	// MayRoute reports whether the Catalog is the newest. Nil: it always is.
 	MayRoute func() bool

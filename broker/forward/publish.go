@@ -41,7 +41,8 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	if from.Config.DeadLetterKeySet {
 		key = []byte(from.Config.DeadLetterKey)
 	}
-	replied := from.Config.DeadLetterExchange == "" && f.env.Reply(from.VHost, &message.Message{RoutingKey: key, Props: props, Body: m.Body, Sealer: m.Sealer})
+	replied := from.Config.DeadLetterExchange == "" &&
+		f.env.Reply(from.VHost, &message.Message{RoutingKey: key, Props: props, Body: m.Body, Sealer: m.Sealer}, moreKeysOfLetter(from, &m))
 	if route.Empty() {
 		sent.refused = !replied // this matters only for a letter that must arrive
 		return sent
@@ -83,11 +84,9 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 		return &routing.Route{}
 	}
 	want := routing.NewMessage(string(m.RoutingKey), props)
-	want.Seed = seedOf(from, number)
+	want.Seed, want.More = seedOf(from, number), moreKeysOfLetter(from, m)
 	if from.Config.DeadLetterKeySet {
 		want.Key = from.Config.DeadLetterKey
-	} else {
-		want.More = MoreKeys(m)
 	}
 	route, _ := withoutCycles(c, routing.Find(v, x, want), deaths)
 	if !route.Held {
@@ -111,6 +110,14 @@ func seedOf(from *queue.Origin, number uint64) uint64 { return from.Source*0x9e3
 
 // MoreKeys returns the routing keys of a stored message other than its own: CC and BCC.
 func MoreKeys(m *message.Message) []string { return append(publicKeys(m)[1:], m.HiddenKeys()...) }
+
+// moreKeysOfLetter is MoreKeys for a dead letter, which has none if its queue gives it a key.
+func moreKeysOfLetter(from *queue.Origin, m *message.Message) []string {
+	if from.Config.DeadLetterKeySet {
+		return nil
+	}
+	return MoreKeys(m)
+}
 
 // publicKeys returns the routing keys that clients may see: the message's own and CC, unless a queue or a job has replaced them.
 func publicKeys(m *message.Message) []string {

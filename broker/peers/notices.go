@@ -43,16 +43,35 @@ func (b *Brokers) TellCounts() {
 	}
 }
 
-// Reply sends a direct reply to the node that waits for it, and reports whether it was accepted for sending. Like any direct reply, it may be lost.
-func (b *Brokers) Reply(node uint64, name, props, body []byte) bool {
-	return b.Lane.Send(node, AppendBytes(AppendBytes(AppendBytes([]byte{sayReply}, name), props), body)) == nil
+// Reply sends a direct reply to the nodes that wait for it, and reports whether it was accepted for sending to any. names must not be empty.
+// Like any direct reply, it may be lost.
+func (b *Brokers) Reply(nodes []uint64, names []string, key, props, body []byte) (sent bool) {
+	data := AppendBytes(AppendBytes(AppendBytes([]byte{sayReply}, []byte(names[0])), props), body)
+	var further []byte
+	if len(names) > 1 || names[0] != string(key) {
+		further = AppendBytes(nil, key)
+		for _, name := range names[1:] {
+			further = AppendBytes(further, []byte(name))
+		}
+	}
+	for _, node := range nodes {
+		sent = b.Lane.Send(node, data, further) == nil || sent
+	}
+	return sent
 }
 
 func (b *Brokers) replied(_ uint64, r *Reader) error {
-	name, props, body := r.Bytes(), r.Bytes(), r.Bytes()
+	key, props, body := r.Bytes(), r.Bytes(), r.Bytes()
+	names := []string{string(key)}
+	if len(r.Data) > 0 {
+		key = r.Bytes()
+	}
+	for len(r.Data) > 0 && !r.Bad {
+		names = append(names, string(r.Bytes()))
+	}
 	if r.Bad {
 		return ErrMessage
 	}
-	b.Replied(name, props, body)
+	b.Replied(names, key, props, body)
 	return nil
 }

@@ -43,8 +43,8 @@ type Env struct {
 	// call, nil if none has.
 	Told   func(node uint64, counts []byte) error
 	Counts func(all bool) []byte
-	// Replied receives a direct reply for a channel of this node, addressed by its generated name.
-	Replied func(name, props, body []byte)
+	// Replied receives a direct reply for channels, addressed by their generated names. Some may be on other nodes.
+	Replied func(names []string, key, props, body []byte)
 	// Upgrade provides the format in force. Nil: the newest.
 	Upgrade format.Upgrade
 	Logger  zerolog.Logger
@@ -73,7 +73,7 @@ var ErrMessage = errors.New("not a message between nodes")
 
 // The type bytes of this package's messages. Other packages use other numbers; a number is never reused.
 const (
-	sayReply    = 10 // the name it is addressed to, properties, body
+	sayReply    = 10 // a name it is addressed to, properties, body; from format.V3 on perhaps its routing key, and further names
 	sayCall     = 11 // see legacy.go
 	sayAnswer   = 12 // number, 1 or 0 if the request cannot be answered, the answer
 	sayQuestion = 13 // see legacy.go

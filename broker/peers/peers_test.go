@@ -52,7 +52,9 @@ func newTown(t *testing.T, upgrade format.Upgrade, answers map[Kind]Answerer) *t
 				w.heard <- fmt.Sprintf("%d to %d: %s", from, node, counts)
 				return nil
 			},
-			Replied: func(name, props, body []byte) { w.heard <- fmt.Sprintf("to %d: %s %s %s", node, name, props, body) },
+			Replied: func(names []string, key, props, body []byte) {
+				w.heard <- fmt.Sprintf("to %d: %s %q %s %s", node, names, key, props, body)
+			},
 		})
 	}
 	for _, from := range nodes {
@@ -224,11 +226,15 @@ func TestNotices(t *testing.T) {
 	w.hears("2 to 1: 2 of all false", "2 to 3: 2 of all false", "2 to 4: 2 of all false")
 	w.brokers[3].Found(1)
 	w.hears("3 to 1: alarms 3", "3 to 1: 3 of all true")
-	if !w.brokers[4].Reply(1, []byte("name"), []byte("props"), []byte("body")) {
+	if !w.brokers[4].Reply([]uint64{1}, []string{"name"}, []byte("name"), []byte("props"), []byte("body")) {
 		t.Error("a reply is not on its way")
 	}
-	w.hears("to 1: name props body")
-	if w.brokers[4].Reply(9, []byte("name"), nil, nil) {
+	w.hears(`to 1: [name] "name" props body`)
+	if !w.brokers[4].Reply([]uint64{1, 2, 9}, []string{"a", "b", "c"}, nil, []byte("props"), []byte("body")) {
+		t.Error("a reply to several nodes is not on its way")
+	}
+	w.hears(`to 1: [a b c] "" props body`, `to 2: [a b c] "" props body`)
+	if w.brokers[4].Reply([]uint64{9}, []string{"name"}, []byte("name"), nil, nil) {
 		t.Error("a reply to a node that is not there is on its way")
 	}
 }
@@ -243,7 +249,7 @@ func FuzzReceive(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, data []byte) {
 		b := New(Env{
 			Lane: nobody{}, Aside: nobody{}, Alarmed: func(uint64, byte) {}, Told: func(uint64, []byte) error { return nil },
-			Replied: func(_, _, _ []byte) {}, Logger: zerolog.Nop(),
+			Replied: func(_ []string, _, _, _ []byte) {}, Logger: zerolog.Nop(),
 		})
 		b.Receive(2, data)
 		b.Close()

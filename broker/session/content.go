@@ -236,7 +236,7 @@ func (r *reader) publish(c *channel) {
 	if r.env.Tracer != nil {
 		began = time.Now()
 	}
-	route, refusal := r.resolve(c, m)
+	route, more, refusal := r.resolve(c, m)
 	if refusal == nil && route.Paced != nil {
 		refusal = limits.Sizes{}.With(route.Paced...).Refuse(ct.size, ct.properties)
 	}
@@ -248,7 +248,7 @@ func (r *reader) publish(c *channel) {
 		r.fail(c, refusal, protocol.BasicPublishID)
 		return
 	}
-	if r.directReply(c, m) && route.Empty() {
+	if r.directReply(c, m, more) && route.Empty() {
 		r.count(c, replied)
 		r.countUnrouted(m)
 		if c.confirm {

@@ -216,11 +216,7 @@ func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error)
 		if w.env.Tracer != nil {
 			w.spanDelivered(c, &m, d.Tag)
 		}
-		if len(d.Body) <= bodyShort {
-			w.out = c.prefix.Append(w.out, &d, w.frameMax)
-		} else {
-			w.encodeLong(c, &d)
-		}
+		w.encodeDelivery(o.number, c.prefix, &d)
 		if len(w.out) >= outMax {
 			w.write()
 		}
@@ -235,29 +231,33 @@ func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error)
 // bodyShort is the body size that still fits in the spare capacity of a full output buffer.
 const bodyShort = 2 << 10
 
-// encodeLong adds a delivery to the output. The body is written a few frames at a time, so that it is never copied as a whole.
-func (w *writer) encodeLong(c *consumer, d *protocol.Delivery) {
+// encodeDelivery adds a delivery to the output. A long body is written a few frames at a time, so that it is never copied as a whole.
+func (w *writer) encodeDelivery(channel uint16, prefix protocol.DeliverPrefix, d *protocol.Delivery) {
+	if len(d.Body) <= bodyShort {
+		w.out = prefix.Append(w.out, d, w.frameMax)
+		return
+	}
 	if len(d.Body) >= outMax && w.frameMax >= outMax && w.conn.gathers() {
-		w.writeLong(c, d)
+		w.writeLong(channel, prefix, d)
 		return
 	}
 	w.out = scratch.Grow(w.out, bodyShort+len(d.Properties)+min(len(d.Body), 2*outMax))
-	w.out = c.prefix.AppendHead(w.out, d)
+	w.out = prefix.AppendHead(w.out, d)
 	for part := range slices.Chunk(d.Body, int(w.frameMax-protocol.FrameOverhead)) {
 		if len(w.out) >= outMax && len(part) > bodyShort {
 			w.write()
 		}
-		w.out = protocol.AppendBodyFrames(w.out, c.onChannel.number, part, w.frameMax)
+		w.out = protocol.AppendBodyFrames(w.out, channel, part, w.frameMax)
 	}
 }
 
 // writeLong writes the buffered output and a delivery, without copying the body.
-func (w *writer) writeLong(c *consumer, d *protocol.Delivery) {
-	w.out = c.prefix.AppendHead(w.out, d)
+func (w *writer) writeLong(channel uint16, prefix protocol.DeliverPrefix, d *protocol.Delivery) {
+	w.out = prefix.AppendHead(w.out, d)
 	var parts net.Buffers
 	from := 0
 	for part := range slices.Chunk(d.Body, int(w.frameMax-protocol.FrameOverhead)) {
-		w.out = protocol.AppendFrameHead(w.out, protocol.FrameBody, c.onChannel.number, uint32(len(part)))
+		w.out = protocol.AppendFrameHead(w.out, protocol.FrameBody, channel, uint32(len(part)))
 		parts, from = append(parts, w.out[from:], part), len(w.out)
 		w.out = append(w.out, protocol.FrameEnd)
 	}

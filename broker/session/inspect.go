@@ -23,14 +23,13 @@ func noImmediate() *protocol.Error {
 	return protocol.Errorf(protocol.CodeNotImplemented, "immediate=true")
 }
 
-// resolve checks a message in RabbitMQ's order, completes its head, and finds its route.
-func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *protocol.Error) {
+// resolve checks a message in RabbitMQ's order, completes its head, and finds its route. more are its additional routing keys.
+func (r *reader) resolve(c *channel, m *message.Message) (route *routing.Route, more []string, refusal *protocol.Error) {
 	if c.content.Immediate {
-		return nil, noImmediate()
+		return nil, nil, noImmediate()
 	}
-	_, refusal := r.publisher.Exchange(m.Exchange)
-	if refusal != nil {
-		return nil, refusal
+	if _, refusal = r.publisher.Exchange(m.Exchange); refusal != nil {
+		return nil, nil, refusal
 	}
 	properties := protocol.Properties(m.Props)
 	flags := properties.Flags()
@@ -40,22 +39,21 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 	if priority, ok := properties.Priority(); ok {
 		r.prioritise(m, priority)
 	}
-	var more []string
 	if flags&inspected != 0 {
 		if more, refusal = r.inspect(c, m); refusal != nil {
-			return nil, refusal
+			return nil, nil, refusal
 		}
 	}
 	if r.env.Stamps.any() {
 		m.Props = r.env.Stamps.apply(m.Props, time.Now(), r.env.FrameMax)
 	}
 	seed := m.Producer + m.Sequence // a numbered message is resent to the same queue: only that knows whether it is a copy
-	route, refusal := r.publisher.Route(m.RoutingKey, more, protocol.Properties(m.Props), seed)
+	route, refusal = r.publisher.Route(m.RoutingKey, more, protocol.Properties(m.Props), seed)
 	if refusal == nil && route.Held {
 		route.Hold(m, r.env.old())
 		r.paceBehind(route, m, more)
 	}
-	return route, refusal
+	return route, more, refusal
 }
 
 // paceBehind adds to a route the rate-limited queues downstream of the exchanges that hold the message, because the publisher cannot be

@@ -16,11 +16,11 @@ import (
 
 // Replies holds a node's channels that wait for direct replies, by their generated names. A name has 128 random bits, so it cannot be guessed.
 type Replies struct {
-	// Send sends a reply to the node that a name belongs to, and reports whether it was sent. nil: there is no other node.
-	Send func(node uint64, name, props, body []byte) bool
+	// Send sends a reply to the nodes that its names belong to, and reports whether it was sent to any. nil: there is no other node.
+	Send func(nodes []uint64, names []string, key, props, body []byte) bool
 	// Ask asks the node that a name belongs to whether a consumer waits on that name, and blocks for the answer. nil: there is no other node.
 	Ask func(node uint64, name []byte) bool
-	// Old reports whether some nodes may only understand names without a vhost. nil: there is no other node.
+	// Old reports whether some nodes may only understand names without a vhost, and replies to one name. nil: there is no other node.
 	Old  func() bool
 	node uint64
 
@@ -38,9 +38,11 @@ type replyChannel struct {
 // NewReplies returns an empty Replies for a node.
 func NewReplies(node uint64) *Replies { return &Replies{node: node, list: map[string]replyChannel{}} }
 
+func (p *Replies) old() bool { return p.Old != nil && p.Old() }
+
 // newName generates a name that encodes its node and vhost. It ends in "==", as RabbitMQ's names do, because some clients check for that.
 func (p *Replies) newName(vhost string) string {
-	if p.Old != nil && p.Old() {
+	if p.old() {
 		return topology.RandomName(replyPrefix) + "." + strconv.FormatUint(p.node, 10)
 	}
 	var home [16]byte
@@ -71,23 +73,6 @@ func replyNode(vhost string, name []byte) (node uint64, ok bool) {
 		return 0, false
 	}
 	return binary.BigEndian.Uint64(home[:]), true
-}
-
-// Take delivers a reply from another node. It drops the reply if no channel waits for it.
-func (p *Replies) Take(name, props, body []byte) {
-	to, ok := p.find(name)
-	if !ok {
-		return
-	}
-	if keys := to.session.keys; keys != nil {
-		var m message.Message
-		if err := keys.Opener().Parse(body, 0, &m); err != nil {
-			to.session.logger.Error().Err(err).Msg("a direct reply cannot be read")
-			return
-		}
-		props, body = m.Props, m.Body
-	}
-	to.deliver(&protocol.Delivery{RoutingKey: name, Properties: props, Body: body})
 }
 
 func (p *Replies) add(name string, to replyChannel) {
@@ -151,77 +136,6 @@ func (r *reader) rewriteReplyTo(c *channel, m *message.Message, to []byte) *prot
 	}
 	m.Props = protocol.AppendWithShortstr(nil, protocol.Properties(m.Props), protocol.FlagReplyTo, []byte(c.replyName))
 	return nil
-}
-
-// directReply passes a message straight to the channel that waits for it, or at commit in a transaction. It returns false if there is no such channel.
-func (r *reader) directReply(c *channel, m *message.Message) bool {
-	switch {
-	case len(m.Exchange) > 0 || !bytes.HasPrefix(m.RoutingKey, []byte(replyPrefix)):
-		return false
-	case c.tx == nil:
-		return r.env.Replies.Reply(r.vhost, m)
-	}
-	live := r.env.Replies.knows(r.vhost, m.RoutingKey)
-	if live {
-		c.tx.reply(m)
-	}
-	return live
-}
-
-// knows reports whether a name belongs to a channel of this node, or may belong to one of another node.
-func (p *Replies) knows(vhost string, name []byte) bool {
-	node, ok := replyNode(vhost, name)
-	if !ok || node != p.node {
-		return ok && p.Send != nil
-	}
-	_, ok = p.findIn(vhost, name)
-	return ok
-}
-
-// Reply delivers a message, which it borrows, to the channel that its routing key names. It returns false if the vhost has no such channel,
-// or too many replies wait for it.
-func (p *Replies) Reply(vhost string, m *message.Message) bool {
-	node, ok := replyNode(vhost, m.RoutingKey)
-	if !ok || node != p.node {
-		return ok && p.Send != nil && p.send(node, m)
-	}
-	to, ok := p.findIn(vhost, m.RoutingKey)
-	if !ok {
-		return false
-	}
-	return to.deliver(&protocol.Delivery{
-		RoutingKey: bytes.Clone(m.RoutingKey), Properties: bytes.Clone(m.Props), Body: bytes.Clone(m.Body),
-	})
-}
-
-// send sends a reply to another node, as a sealed record if the vhost is encrypted.
-func (p *Replies) send(node uint64, m *message.Message) bool {
-	if m.Sealer == nil {
-		return p.Send(node, m.RoutingKey, m.Props, m.Body)
-	}
-	message.Bind(m, []uint64{})
-	return p.Send(node, m.RoutingKey, nil, message.AppendRecord(nil, m))
-}
-
-// deliver posts a reply to the channel's writer, unless too many are pending.
-func (to replyChannel) deliver(d *protocol.Delivery) bool {
-	s := to.session
-	posted := s.writer.box.orderReply(func(w *writer) { w.deliverReply(to.channel, d) }, len(d.Properties)+len(d.Body))
-	if !posted && !s.droppedReplies.Swap(true) {
-		s.logger.Warn().Msg("direct replies are dropped: the client does not read them")
-	}
-	return posted
-}
-
-// deliverReply sends a direct reply if its consumer still exists.
-func (w *writer) deliverReply(ch *channel, d *protocol.Delivery) {
-	o := w.channels[ch.number]
-	if o == nil || o.channel != ch || o.closed || o.reply == "" {
-		return
-	}
-	d.Tag = o.next
-	o.next++
-	w.out = protocol.NewDeliverPrefix(o.number, o.reply).Append(w.out, d, w.frameMax)
 }
 
 // consumeReplies makes the channel wait for direct replies.

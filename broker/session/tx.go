@@ -18,7 +18,7 @@ type transaction struct {
 	groups   []uint64          // the groups that receive any of the parts
 	answers  map[txAnswer]bool // expected for its messages
 	returns  []byte            // basic.return frames
-	replies  []message.Message // direct replies
+	replies  []pendingReply    // direct replies
 	targets  map[uint64]string // names of the target queues, by id
 	refused  bool              // a message could not be routed
 	messages int64             // published, excluding direct replies
@@ -157,11 +157,17 @@ func (t *transaction) note(r *reader, route *routing.Route) {
 	}
 }
 
+// pendingReply is a direct reply that waits for the commit, with its additional routing keys.
+type pendingReply struct {
+	message.Message
+	more []string
+}
+
 // reply adds a direct reply to the transaction.
-func (t *transaction) reply(m *message.Message) {
-	t.replies = append(t.replies, message.Message{
+func (t *transaction) reply(m *message.Message, more []string) {
+	t.replies = append(t.replies, pendingReply{more: more, Message: message.Message{
 		RoutingKey: bytes.Clone(m.RoutingKey), Props: bytes.Clone(m.Props), Body: bytes.Clone(m.Body), Sealer: m.Sealer,
-	})
+	}})
 }
 
 // lost returns the error for a commit whose target queue has been deleted meanwhile, or nil. The error closes the connection, or only the
@@ -203,7 +209,7 @@ func (r *reader) txCommit(c *channel) {
 		return
 	}
 	for i := range t.replies {
-		r.env.Replies.Reply(r.vhost, &t.replies[i])
+		r.env.Replies.Reply(r.vhost, &t.replies[i].Message, t.replies[i].more)
 	}
 	r.park(c)
 	if t.inParts() {

@@ -337,6 +337,22 @@ func repliesElsewhere(t *testing.T, c *trio) {
 	if r := requester.next(replies); string(r.Body) != "four" {
 		t.Errorf("the reply is %s", r.Body)
 	}
+	names, copies := []any{d.ReplyTo}, []<-chan amqp.Delivery{replies}
+	for node := range 3 {
+		other := c.at(t, node)
+		copies = append(copies, other.reads("amq.rabbitmq.reply-to", 0))
+		other.must(other.Publish("", requests, false, false, amqp.Publishing{ReplyTo: "amq.rabbitmq.reply-to"}))
+		server.must(d.Ack(false))
+		d = server.next(asked)
+		names = append(names, d.ReplyTo)
+	}
+	server.sendAs("", "everybody", amqp.Publishing{Body: []byte("five"), Headers: amqp.Table{"CC": names}})
+	for i, ds := range copies {
+		if r := server.next(ds); string(r.Body) != "five" || r.RoutingKey != "everybody" {
+			t.Errorf("copy %d is %+v", i, r)
+		}
+	}
+	d.ReplyTo, _ = names[0].(string)
 	requester.must(requester.Close())
 	within(t, clusterPatience, "it is known that the requester is gone", func() bool {
 		_, err := server.channel().QueueDeclarePassive(d.ReplyTo, false, false, false, false, nil)

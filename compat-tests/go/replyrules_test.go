@@ -2,6 +2,7 @@ package compat
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -118,6 +119,56 @@ func TestDirectReplyWithACopy(t *testing.T) {
 	equal(t, "reply", string(asker.next(replies).Body), "answer")
 	answerer.waitReady(copies, 1)
 	equal(t, "copy", string(answerer.get(copies).Body), "answer")
+}
+
+// A requester that CC or BCC names gets the message once, with the routing key that it was published with.
+func TestDirectRepliesByCCAndBCC(t *testing.T) {
+	t.Parallel()
+	connect(t).since4()
+	long := strings.Repeat("an answer ", 30_000)
+	for name, publish := range map[string]func(c *client, p amqp.Publishing) (key string){
+		"mandatory": func(c *client, p amqp.Publishing) string {
+			c.must(c.PublishWithContext(context.Background(), "", "nobody", true, false, p), "basic.publish")
+			return "nobody"
+		},
+		"in a transaction": func(c *client, p amqp.Publishing) string {
+			c.must(c.Tx(), "tx.select")
+			c.send("", "rolled back", p)
+			c.must(c.TxRollback(), "tx.rollback")
+			c.send("", "", p)
+			c.must(c.TxCommit(), "tx.commit")
+			return ""
+		},
+		"as a dead letter": func(c *client, p amqp.Publishing) string {
+			dying, x := c.queue(amqp.Table{"x-dead-letter-exchange": "", "x-message-ttl": 0}), c.exchange("direct", nil)
+			c.bind(dying, "key", x, nil)
+			c.send(x, "key", p)
+			return "key"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			answerer := connect(t)
+			requests, returns := answerer.queue(nil), answerer.NotifyReturn(make(chan amqp.Return, 1))
+			var names []any
+			var replies []<-chan amqp.Delivery
+			for range 2 {
+				asker := connect(t)
+				replies = append(replies, asker.consumeWith(replyTo, "", true, nil))
+				asker.send("", requests, amqp.Publishing{ReplyTo: replyTo})
+				names = append(names, answerer.get(requests).ReplyTo)
+			}
+			key := publish(answerer, amqp.Publishing{Headers: amqp.Table{"CC": names[:1], "BCC": names}, Body: []byte(long)})
+			for _, ds := range replies {
+				d := answerer.next(ds)
+				equal(t, "key", d.RoutingKey, key)
+				equal(t, "has the body", string(d.Body) == long, true)
+				equal(t, "BCC", d.Headers["BCC"], nil)
+				answerer.quiet(ds)
+			}
+			equal(t, "returns", len(returns), 0)
+		})
+	}
 }
 
 // Whoever waits for replies may be told that a message died, by a queue that dead-letters to the name.

@@ -24,7 +24,7 @@ const (
 	//   - streams that keep what their readers hold, whose size limit leaves out the open segment, and whose readers share the scanning
 	//   - unused classic queues that outlive the broker's downtime
 	//   - usage accounting for users
-	//   - names for direct replies that include their vhost
+	//   - names for direct replies that include their vhost, and replies to the names in CC and BCC
 	//   - jobs that move messages
 	//   - dead letters that are neither mistaken for others nor forwarded twice
 	//   - encrypted vhosts, whose queues do not expire while they are closed
