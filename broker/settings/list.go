@@ -34,7 +34,7 @@ func web(kind, what string) []Setting {
 }
 
 // List is every setting there is, in the order in which they are shown.
-var List = slices.Concat(nodeSettings, web("management", "the HTTP API"), web("prometheus", "Prometheus"), furtherSettings, loginSettings)
+var List = slices.Concat(nodeSettings, web("management", "the HTTP API"), web("prometheus", "Prometheus"), furtherSettings, syslogSettings, loginSettings)
 
 // nodeSettings are the settings for start-up, the cluster, AMQP listeners and TLS.
 var nodeSettings = []Setting{
@@ -282,7 +282,6 @@ var furtherSettings = []Setting{
 	{Name: "log.file.rotation.count", Kind: Number, Default: "0", Text: "rotated log files that are kept"},
 	{Name: "log.file.rotation.compress", Kind: Boolean, Default: "false", Text: "compress rotated log files with gzip"},
 	{Name: "log.journald", Kind: Boolean, Default: "false", Text: "log to standard output, which systemd passes to the journal, even with log.console = false"},
-	{Name: "log.syslog", Kind: Boolean, Default: "false", Text: "as log.journald, with a warning: nothing is sent to a syslog server"},
 	{Name: "log.exchange", Kind: Boolean, Default: "true", Text: "true: permissions alone decide who may bind to amq.rabbitmq.log; otherwise only administrators may"},
 	{Name: "log.default.level", Kind: Level, Reload: true, Text: "minimum level of areas that have no level of their own; default: the lowest level of an output, where one without a level counts as info"},
 	{Name: "log.connection.level", Kind: Level, Reload: true, Text: "log level of connections"},

@@ -19,6 +19,7 @@ var safetyKeys = []safetyKey{
 	{"auth_http.ssl_options.crl_check", []string{"false"}, notLookedUp},
 	{"auth_ldap.ssl_options.crl_check", []string{"false"}, notLookedUp},
 	{"definitions.tls.crl_check", []string{"false"}, notLookedUp},
+	{"log.syslog.ssl_options.crl_check", []string{"false"}, notLookedUp},
 	{"trust_store.ssl_options.crl_check", []string{"false"}, notLookedUp},
 	{"auth_oauth2.https.crl_check", []string{"false"}, notLookedUp},
 	{"auth_oauth2.oauth_providers.$name.https.crl_check", []string{"false"}, notLookedUp},

@@ -28,7 +28,7 @@ func WriteList(w io.Writer) error {
 		s := &List[i]
 		kind, fallback, reload := s.Kind.String(), s.Default, ""
 		if s.Kind == Choice {
-			kind = strings.Join(s.Choices, "|")
+			kind = showChoices(s.Choices)
 		}
 		if s.Secret && fallback != "" {
 			fallback = Masked
@@ -71,4 +71,14 @@ func wrap(text string) (lines []string) {
 		line = strings.TrimSpace(line + " " + word)
 	}
 	return append(lines, line)
+}
+
+// choicesShown is how many choices fit a line. The refusal of a wrong value names all.
+const choicesShown = 18
+
+func showChoices(choices []string) string {
+	if n := len(choices); n > choicesShown {
+		return strings.Join(choices[:choicesShown-1], "|") + "|...|" + choices[n-1]
+	}
+	return strings.Join(choices, "|")
 }

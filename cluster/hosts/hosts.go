@@ -37,7 +37,7 @@ type entry struct {
 
 var system = &dnsCache{lookup: net.DefaultResolver.LookupHost, dial: new(net.Dialer).DialContext, hosts: map[string]*entry{}}
 
-// Dial connects over TCP, as net.Dialer does.
+// Dial connects as net.Dialer does.
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return system.connect(ctx, network, address)
 }

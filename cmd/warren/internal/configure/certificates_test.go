@@ -59,7 +59,7 @@ func TestIntermediatesInTheCAFileCountForAServersDepth(t *testing.T) {
 	root := signedBy(t, nil, "root")
 	middle := signedBy(t, root, "middle")
 	for depth := range 2 {
-		config, err := clientTLS(trusting(t, depth, middle.Raw, root.Raw), "definitions.tls")
+		config, err := ClientTLS(trusting(t, depth, middle.Raw, root.Raw), "definitions.tls")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -109,7 +109,7 @@ func markOf(list []broker.Definitions, algorithm string) string {
 
 // fetchDefinitions downloads the definitions. The server's certificate is verified unless the settings say otherwise.
 func fetchDefinitions(ctx context.Context, v *settings.Values) ([]byte, error) {
-	config, err := clientTLS(v, "definitions.tls")
+	config, err := ClientTLS(v, "definitions.tls")
 	if err != nil {
 		return nil, err
 	}

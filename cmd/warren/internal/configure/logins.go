@@ -174,7 +174,7 @@ func (b unconfigured) Login(context.Context, *auth.Credentials) (*auth.Account, 
 
 func (l *logins) httpService() (auth.Backend, error) {
 	v := l.values
-	config, err := clientTLS(v, "auth_http.ssl_options")
+	config, err := ClientTLS(v, "auth_http.ssl_options")
 	if err != nil {
 		return nil, err
 	}
@@ -224,7 +224,7 @@ func (l *logins) directory() (auth.Backend, error) {
 		return l.newUnconfigured("ldap", "it wants a server: auth_ldap.servers.1"), nil
 	}
 	var err error
-	if c.TLS, err = clientTLS(v, "auth_ldap.ssl_options"); err != nil {
+	if c.TLS, err = ClientTLS(v, "auth_ldap.ssl_options"); err != nil {
 		return nil, err
 	}
 	if v.Text("auth_ldap.log") != "false" {
@@ -260,8 +260,8 @@ func (l *logins) bind(key string) directory.Bind {
 	return directory.Bind{DN: v.Text(key + ".user_dn"), Password: auth.Secret(v.Text(key + ".password"))}
 }
 
-// clientTLS returns the TLS configuration for connecting to a server. Its certificate is verified unless the settings say otherwise.
-func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
+// ClientTLS returns the TLS configuration for connecting to a server. Its certificate is verified unless the settings say otherwise.
+func ClientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: orNone(v.Text(prefix + ".sni"))}
 	config.InsecureSkipVerify = v.Text(prefix+".verify") == "verify_none"
 	if older := prefix + ".peer_verification"; v.Said(older) && !v.Said(prefix+".verify") {

@@ -38,7 +38,7 @@ func pageLogin(v *settings.Values, failed func(error)) (map[string]any, *tokenPr
 		if secret == "" {
 			continue
 		}
-		config, err := clientTLS(v, provider+".https")
+		config, err := ClientTLS(v, provider+".https")
 		if err != nil {
 			return nil, nil, err
 		}

@@ -141,7 +141,7 @@ func readServer(v *settings.Values, key string, s *tokens.Server) {
 // issuer makes the issuer that the settings under a prefix describe.
 func (l *logins) issuer(key string) (*tokens.Issuer, error) {
 	v := l.values
-	config, err := clientTLS(v, key+".https")
+	config, err := ClientTLS(v, key+".https")
 	if err != nil {
 		return nil, err
 	}

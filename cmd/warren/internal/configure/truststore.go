@@ -33,7 +33,7 @@ func OpenTrustStore(v *settings.Values, failed func(error)) (*truststore.Store, 
 		if at, err := url.Parse(server); err != nil || at.Host == "" {
 			return nil, errors.New("trust_store.url: is no URL such as https://certificates.example.org/trusted")
 		}
-		config, err := clientTLS(v, prefix+".ssl_options")
+		config, err := ClientTLS(v, prefix+".ssl_options")
 		if err != nil {
 			return nil, err
 		}

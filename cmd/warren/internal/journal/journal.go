@@ -1,4 +1,4 @@
-// Package journal owns the files behind the log and the audit log of the process. Open opens what the settings name; Journal.Reopen reopens
+// Package journal owns the outputs of the log and the audit log of the process. Open opens what the settings name; Journal.Reopen reopens
 // the files after rotation; Journal.Reload applies new levels. An output that blocks or fails loses lines, and does not block the broker.
 package journal
 
@@ -21,11 +21,12 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 )
 
-// Journal is the log and the audit log, and the files behind them.
+// Journal is the log and the audit log, and their outputs.
 type Journal struct {
 	*logs.Book
 	Audit   *audit.Log
 	files   []*logFile
+	syslog  *syslogServer // nil: there is none
 	outlets []*outlet
 	Names   []string // where the log goes, as RabbitMQ names it
 	outputs []string // the settings with the level of each output
@@ -40,9 +41,16 @@ func Open(v *settings.Values) (*Journal, error) {
 		outputs = append(outputs, logs.Output{Writer: w, JSON: v.Text(key+".formatter") == "json"})
 	}
 	var ignored error
-	if v.Boolean("log.console") || v.Boolean("log.journald") || v.Boolean("log.syslog") {
+	if v.Boolean("log.console") || v.Boolean("log.journald") {
 		add(j.outlet(os.Stdout, "<stdout>"), "log.console")
 		j.Names = append(j.Names, "<stdout>")
+	}
+	if v.Boolean("log.syslog") {
+		output, err := j.openSyslog(v)
+		if err != nil {
+			return nil, err
+		}
+		outputs = append(outputs, output)
 	}
 	if name := fileName(v); name != "" {
 		switch file, err := j.open(v, name); {
@@ -57,6 +65,34 @@ func Open(v *settings.Values) (*Journal, error) {
 		}
 	}
 	j.Book = logs.New(nil, outputs...)
+	if err := j.openAudit(v); err != nil {
+		return nil, err
+	}
+	err := j.Reload(v)
+	logger := j.Area("default")
+	if ignored != nil {
+		logger.Warn().Msg(ignored.Error())
+	}
+	return j, err
+}
+
+// openSyslog returns the output for a syslog server.
+func (j *Journal) openSyslog(v *settings.Values) (logs.Output, error) {
+	format, err := newSyslogFormat(v)
+	if err == nil {
+		j.syslog, err = newSyslogServer(v)
+	}
+	if err != nil {
+		return logs.Output{}, err
+	}
+	name := "syslog:" + j.syslog.host
+	format.to = j.outlet(j.syslog, name)
+	j.Names, j.outputs = append(j.Names, name), append(j.outputs, "log.syslog.level")
+	return logs.Output{Writer: format, JSON: true}, nil
+}
+
+// openAudit opens the audit log. The outlet of the log file, if there is one, must be the last so far.
+func (j *Journal) openAudit(v *settings.Values) error {
 	switch name := v.Text("log.audit"); {
 	case name == "":
 	case name == "-":
@@ -66,23 +102,15 @@ func Open(v *settings.Values) (*Journal, error) {
 	default:
 		file, err := j.open(v, name)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		j.Audit = audit.New(j.outlet(file, file.name))
 	}
-	err := j.Reload(v)
-	logger := j.Area("default")
-	if ignored != nil {
-		logger.Warn().Msg(ignored.Error())
-	}
-	if v.Boolean("log.syslog") {
-		logger.Warn().Msg("log.syslog: nothing is sent to a syslog server; the log goes to standard output, from where systemd or a collector can pass it on")
-	}
-	return j, err
+	return nil
 }
 
 // fileName returns the name of the log file; "" if there is none. As in RabbitMQ, a directory for logs is enough to get one, unless the
-// settings ask for the console and say nothing of a file.
+// settings ask for the console or syslog, and say nothing of a file.
 func fileName(v *settings.Values) string {
 	switch name := v.Text("log.file"); {
 	case name == "false" || name == "-" || name == "none":
@@ -91,7 +119,7 @@ func fileName(v *settings.Values) string {
 		return name
 	}
 	wanted := slices.ContainsFunc(v.All(), func(s settings.Value) bool { return strings.HasPrefix(s.Key, "log.file.") && v.Said(s.Key) })
-	if !wanted && v.Said("log.console") && v.Boolean("log.console") {
+	if !wanted && (v.Said("log.console") && v.Boolean("log.console") || v.Boolean("log.syslog")) {
 		return ""
 	}
 	return v.Text("node_name") + ".log"
@@ -180,10 +208,13 @@ func (j *Journal) Reopen() (err error) {
 	return err
 }
 
-// Close closes the files.
+// Close closes the outputs.
 func (j *Journal) Close() (err error) {
 	for _, o := range j.outlets {
 		o.flush()
+	}
+	if j.syslog != nil {
+		j.syslog.Close()
 	}
 	for _, f := range j.files {
 		err = errors.Join(err, f.file.Load().Close())

@@ -60,6 +60,7 @@ func TestWhichFileTheLogGoesTo(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "", "log.file.level=info": "", "log.dir=d": "n@h.log", "log.dir=d log.console=false": "n@h.log", "log.dir=d log.console=true": "",
 		"log.dir=d log.console=true log.file.level=info": "n@h.log", "log.dir=d log.file=-": "", "log.dir=d log.file=false": "", "log.file=f": "f",
+		"log.dir=d log.syslog=true": "",
 	} {
 		flags := map[string]string{"node_name": "n@h"}
 		for pair := range strings.FieldsSeq(text) {
