@@ -128,13 +128,14 @@ func TestWhatIsRefusedTakesNoEffect(t *testing.T) {
 	p := run(t, dir, "--data-dir", data, "--config", write(t, dir, "c.conf", ""), "--encryption-key-file", key)
 	write(t, dir, "c.conf", "log.connection.level = error\n")
 	write(t, filepath.Dir(key), "key", "half a key")
-	refusedCtl(t, data, "the master key in", "set_disk_free_limit", "1000TB")
+	limit := inForce(t, data, "disk_free_limit.absolute")
+	refusedCtl(t, data, "the master key in", "rotate_logs")
+	refusedCtl(t, data, `"plenty"`, "set_disk_free_limit", "plenty")
 	p.dial()
 	eventually(t, "connections are logged as before", func() bool { return strings.Contains(p.stdout.String(), "connection open") })
 	if err := os.Rename(newKey(t, 1), key); err != nil {
 		t.Fatal(err)
 	}
-	limit := inForce(t, data, "disk_free_limit.absolute")
 	administer(t, data, "rotate_logs")
 	if now := inForce(t, data, "disk_free_limit.absolute"); now != limit {
 		t.Errorf("the limit was %s and is %s", limit, now)
