@@ -21,7 +21,6 @@ type syslogFormat struct {
 	rfc5424, json  bool
 	facility, pid  int
 	host, identity string
-	now            func() time.Time
 }
 
 // identityMax is the longest APP-NAME of RFC 5424.
@@ -33,7 +32,7 @@ func newSyslogFormat(v *settings.Values) (*syslogFormat, error) {
 	f := &syslogFormat{
 		rfc5424: v.Text("log.syslog.protocol") == "rfc5424" || v.Text("log.syslog.transport") == "tls", json: v.Text("log.syslog.formatter") == "json",
 		facility: slices.Index(settings.Facilities, v.Text("log.syslog.facility")), pid: os.Getpid(),
-		host: cmp.Or(host, "-"), identity: v.Text("log.syslog.identity"), now: time.Now,
+		host: cmp.Or(host, "-"), identity: v.Text("log.syslog.identity"),
 	}
 	if f.rfc5424 && v.Text("log.syslog.protocol") == "rfc3164" {
 		return nil, fmt.Errorf("%s: log.syslog.protocol: rfc3164 is not for TLS; write rfc5424", v.Where("log.syslog.protocol"))
@@ -51,10 +50,10 @@ func (f *syslogFormat) Write(line []byte) (int, error) { return f.WriteLevel(zer
 func (f *syslogFormat) WriteLevel(level zerolog.Level, line []byte) (int, error) {
 	var message bytes.Buffer
 	if priority := 8*f.facility + severity(level); f.rfc5424 {
-		fmt.Fprintf(&message, "<%d>1 %s %s %s %d - - ", priority, f.now().UTC().Format("2006-01-02T15:04:05.000000Z"), f.host, f.identity, f.pid)
+		fmt.Fprintf(&message, "<%d>1 %s %s %s %d - - ", priority, time.Now().UTC().Format("2006-01-02T15:04:05.000000Z"), f.host, f.identity, f.pid)
 	} else {
 		name, _, _ := strings.Cut(f.host, ".") // RFC 3164, 4.1.2
-		fmt.Fprintf(&message, "<%d>%s %s %s[%d]: ", priority, f.now().Format(time.Stamp), name, f.identity, f.pid)
+		fmt.Fprintf(&message, "<%d>%s %s %s[%d]: ", priority, time.Now().Format(time.Stamp), name, f.identity, f.pid)
 	}
 	var body io.Writer = &message
 	if !f.json {
