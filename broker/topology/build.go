@@ -7,8 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/benbjohnson/immutable"
-
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
@@ -23,7 +21,8 @@ type builder struct {
 	stale     map[string][]policyChange // by vhost
 	newVHosts map[string]bool           // vhosts that this event creates
 
-	emptied []*Exchange // auto-delete exchanges that lost their last binding
+	emptied  []*Exchange      // auto-delete exchanges that lost their last binding
+	orphaned map[string]int64 // revisions of the keys that this event has orphaned
 }
 
 // Change describes the effect of an event to listeners.
@@ -53,9 +52,9 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	for i := range e.Changes {
 		next.Newest = max(next.Newest, e.Changes[i].Revision)
 	}
-	b := builder{next: &next, vhosts: map[string]*VHost{}, node: node, stale: map[string][]policyChange{}, newVHosts: map[string]bool{}}
+	b := builder{next: &next, vhosts: map[string]*VHost{}, node: node, stale: map[string][]policyChange{}, newVHosts: map[string]bool{}, orphaned: map[string]int64{}}
 	parsed := parseChanges(e.Changes)
-	for _, kv := range slices.Backward(parsed) { // remove an object before those it refers to
+	for _, kv := range parsed { // parents first: they take their contents with them, which is cheaper than one by one
 		if kv.Value == nil {
 			b.remove(kv)
 		} else if kv.Created > c.Revision {
@@ -72,6 +71,7 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	}
 	b.repolicy()
 	b.orphanEmptied()
+	b.keepOrphans()
 	for name, v := range b.vhosts {
 		if v == nil {
 			next.vhosts = next.vhosts.Delete(name)
@@ -208,11 +208,11 @@ func (b *builder) putVHost(kv parsedKV) error {
 		v = &VHost{
 			Name:              kv.names[0],
 			consumerTimeoutMs: b.next.consumerTimeoutMs,
-			exchanges:         immutable.NewSortedMap[string, *Exchange](nil),
-			queues:            immutable.NewSortedMap[string, *Queue](nil),
-			permissions:       immutable.NewSortedMap[string, *Permission](nil),
-			topics:            immutable.NewSortedMap[string, *TopicPermission](nil),
-			parameters:        immutable.NewSortedMap[string, *Parameter](nil),
+			exchanges:         newSorted[*Exchange](),
+			queues:            newSorted[*Queue](),
+			permissions:       newSorted[*Permission](),
+			topics:            newSorted[*TopicPermission](),
+			parameters:        newSorted[*Parameter](),
 		}
 		b.vhosts[v.Name], b.newVHosts[v.Name] = v, true
 	}
@@ -343,24 +343,24 @@ func (b *builder) remove(kv parsedKV) {
 		b.removeQueue(v, name)
 	case sectionBinding:
 		if e := edge(kv); e != nil {
-			b.detach(v, e)
+			b.detach(v, []*Edge{e})
 		}
 	}
 }
 
 func (b *builder) removeExchange(v *VHost, name string) {
 	if x := v.Exchange(name); x != nil {
+		v.exchanges = v.exchanges.Delete(name)
 		b.orphanEdges(v, x.outgoing, x.incoming)
 		b.forgetMemory(v, x)
-		v.exchanges = v.exchanges.Delete(name)
 	}
 }
 
 func (b *builder) removeQueue(v *VHost, name string) {
 	if q := v.Queue(name); q != nil {
-		b.orphanEdges(v, q.incoming)
 		v.queues = v.queues.Delete(name)
 		b.next.byID = b.next.byID.Delete(q.ID)
+		b.orphanEdges(v, q.incoming)
 		b.change.Queues = append(b.change.Queues, QueueChange{Before: q})
 	}
 }

@@ -1,7 +1,11 @@
 package topology
 
 import (
+	"cmp"
 	"encoding/json"
+	"iter"
+	"slices"
+	"strings"
 
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/pattern"
@@ -33,11 +37,15 @@ func edge(kv parsedKV) *Edge {
 
 // metaKey is the key of a binding in the metadata store.
 func (e *Edge) metaKey() string {
-	kind := toQueue
+	return key(sectionBinding, e.VHost, e.Source, e.kind(), e.Destination, e.Key, string(e.Arguments))
+}
+
+// kind is the kind of the edge's destination, as its key has it.
+func (e *Edge) kind() string {
 	if e.ToExchange {
-		kind = toExchange
+		return toExchange
 	}
-	return key(sectionBinding, e.VHost, e.Source, kind, e.Destination, e.Key, string(e.Arguments))
+	return toQueue
 }
 
 func (b *builder) putBinding(v *VHost, kv parsedKV) error {
@@ -65,7 +73,7 @@ func (b *builder) putBinding(v *VHost, kv parsedKV) error {
 			b.link(v, *source, e) // updates its revision, which guards need
 			return nil
 		}
-		b.detach(v, have)
+		b.detach(v, []*Edge{have})
 		source = v.Exchange(e.Source)
 	}
 	if refusal := source.routing.Prepare(e.binding); refusal != nil {
@@ -93,7 +101,7 @@ func (v *VHost) target(e *Edge) *matching.Target {
 func (b *builder) attach(v *VHost, source *Exchange, e *Edge) {
 	from := *source
 	from.Index = from.Index.With(e.binding)
-	if from.AutoDelete && b.next.orphans.Len() > 0 {
+	if from.AutoDelete {
 		b.clearOrphan(from.key())
 	}
 	if from.kind.Memory == matching.Remembers {
@@ -109,35 +117,92 @@ func (b *builder) link(v *VHost, from Exchange, e *Edge) {
 	b.changeIncoming(v, e, func(all edges) edges { return all.Set(e.key, e) })
 }
 
-// changeIncoming changes the incoming bindings in a copy of an edge's destination, if the destination exists.
+// changeIncoming changes the incoming bindings in a copy of an edge's destination, if the destination exists and they differ.
 func (b *builder) changeIncoming(v *VHost, e *Edge, change func(edges) edges) {
 	if e.ToExchange {
 		if x := v.Exchange(e.Destination); x != nil {
-			to := *x
-			to.incoming = change(to.incoming)
-			v.exchanges = v.exchanges.Set(to.Name, &to)
+			if changed := change(x.incoming); changed != x.incoming {
+				to := *x
+				to.incoming = changed
+				v.exchanges = v.exchanges.Set(to.Name, &to)
+			}
 		}
 	} else if q := v.Queue(e.Destination); q != nil {
-		to := *q
-		to.incoming = change(to.incoming)
-		b.setQueue(v, &to)
+		if changed := change(q.incoming); changed != q.incoming {
+			to := *q
+			to.incoming = changed
+			b.setQueue(v, &to)
+		}
 	}
 }
 
-// detach removes an edge from copies of its source and destination.
-func (b *builder) detach(v *VHost, e *Edge) {
-	if source := v.Exchange(e.Source); source != nil {
-		if have, ok := source.outgoing.Get(e.key); ok {
-			from := *source
-			from.Index = from.Index.Without(have.binding)
-			from.outgoing = from.outgoing.Delete(e.key)
-			v.exchanges = v.exchanges.Set(from.Name, &from)
-			if from.AutoDelete && from.outgoing.Len() == 0 {
-				b.emptied = append(b.emptied, &from)
+// detach removes distinct edges from those of their sources and destinations that exist. Each of these is copied once: no node of a
+// cluster routes until it has applied a change, and one deletion may take 100,000 bindings with it.
+func (b *builder) detach(v *VHost, list []*Edge) {
+	for same := range groupEdges(list, bySource) {
+		if source := v.Exchange(same[0].Source); source != nil {
+			b.detachFrom(v, *source, same)
+		}
+	}
+	for same := range groupEdges(list, byDestination) {
+		b.changeIncoming(v, same[0], func(all edges) edges { return without(all, same) })
+	}
+}
+
+// detachFrom removes edges from a copy of their source.
+func (b *builder) detachFrom(v *VHost, from Exchange, list []*Edge) {
+	had := from.outgoing
+	if from.outgoing = without(had, list); from.outgoing == had {
+		return
+	}
+	if from.Unbound() {
+		from.Index, _ = from.kind.New(from.Arguments) // checked when it was added
+	} else {
+		for _, e := range list {
+			if have, ok := had.Get(e.key); ok {
+				from.Index = from.Index.Without(have.binding)
 			}
 		}
 	}
-	b.changeIncoming(v, e, func(all edges) edges { return all.Delete(e.key) })
+	v.exchanges = v.exchanges.Set(from.Name, &from)
+	if from.AutoDelete && from.Unbound() {
+		b.emptied = append(b.emptied, &from)
+	}
+}
+
+// without returns all less the distinct edges of a list: the same map if it has none of them.
+func without(all edges, list []*Edge) edges {
+	lacks := func(e *Edge) bool { _, has := all.Get(e.key); return !has }
+	if len(list) == all.Len() && !slices.ContainsFunc(list, lacks) {
+		return noEdges
+	}
+	for _, e := range list {
+		all = all.Delete(e.key)
+	}
+	return all
+}
+
+// groupEdges sorts a list, and visits each run of edges that compare equal.
+func groupEdges(list []*Edge, compare func(a, b *Edge) int) iter.Seq[[]*Edge] {
+	return func(visit func([]*Edge) bool) {
+		slices.SortFunc(list, compare)
+		for rest := list; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && compare(rest[0], rest[n]) == 0 {
+				n++
+			}
+			if !visit(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
+}
+
+func bySource(a, b *Edge) int { return strings.Compare(a.Source, b.Source) }
+
+func byDestination(a, b *Edge) int {
+	return cmp.Or(strings.Compare(a.Destination, b.Destination), strings.Compare(a.kind(), b.kind()))
 }
 
 // permissionRecord is the stored form of a permission, topicRecord that of a topic permission.

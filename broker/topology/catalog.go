@@ -233,17 +233,26 @@ type Parameter struct {
 // edges are bindings, by their keys in the metadata store.
 type edges = *immutable.SortedMap[string, *Edge]
 
-var noEdges = immutable.NewSortedMap[string, *Edge](nil)
+var noEdges = newSorted[*Edge]()
+
+func newSorted[V any]() *immutable.SortedMap[string, V] {
+	return immutable.NewSortedMap[string, V](byBytes{})
+}
+
+// byBytes orders names as the library's default does, but compares them once and not twice.
+type byBytes struct{}
+
+func (byBytes) Compare(a, b string) int { return strings.Compare(a, b) }
 
 // NewCatalog returns an empty Catalog.
 func NewCatalog() *Catalog {
 	return &Catalog{
 		consumerTimeoutMs: ConsumerTimeoutDefault,
-		vhosts:            immutable.NewSortedMap[string, *VHost](nil),
-		users:             immutable.NewSortedMap[string, *User](nil),
-		globals:           immutable.NewSortedMap[string, *Parameter](nil),
+		vhosts:            newSorted[*VHost](),
+		users:             newSorted[*User](),
+		globals:           newSorted[*Parameter](),
 		byID:              immutable.NewMap[uint64, *Queue](nil),
-		orphans:           immutable.NewSortedMap[string, int64](nil),
+		orphans:           newSorted[int64](),
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/benbjohnson/immutable"
+
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -17,25 +19,40 @@ import (
 // every write is guarded by the revision of its parent.
 
 // orphan records an orphaned key.
-func (b *builder) orphan(key string, revision int64) {
-	b.next.orphans = b.next.orphans.Set(key, revision)
+func (b *builder) orphan(key string, revision int64) { b.orphaned[key] = revision }
+
+// keepOrphans adds to the Catalog what the event has orphaned and not removed.
+func (b *builder) keepOrphans() {
+	if len(b.orphaned) == 0 {
+		return
+	}
+	all := immutable.NewSortedMapBuilder[string, int64](byBytes{})
+	for it := b.next.orphans.Iterator(); !it.Done(); {
+		key, revision, _ := it.Next()
+		all.Set(key, revision)
+	}
+	for key, revision := range b.orphaned {
+		all.Set(key, revision)
+	}
+	b.next.orphans = all.Map()
 }
 
 // clearOrphan removes a key from the orphans, if it is one.
 func (b *builder) clearOrphan(key string) {
-	if b.next.orphans.Len() > 0 {
-		b.next.orphans = b.next.orphans.Delete(key)
-	}
+	delete(b.orphaned, key)
+	b.next.orphans = b.next.orphans.Delete(key)
 }
 
 // orphanEdges detaches the bindings of a deleted exchange or queue and records them as orphans.
 func (b *builder) orphanEdges(v *VHost, of ...edges) {
-	for _, list := range of {
-		each(list, func(e *Edge) bool {
-			b.detach(v, e)
+	for _, all := range of {
+		list := make([]*Edge, 0, all.Len())
+		each(all, func(e *Edge) bool {
+			list = append(list, e)
 			b.orphan(e.key, e.Revision)
 			return true
 		})
+		b.detach(v, list)
 	}
 }
 
