@@ -1,4 +1,4 @@
-// Package erlang formats JSON values and lists as RabbitMQ's error messages do: as Erlang terms, with Erlang's line breaks. Values of AMQP
+// Package erlang formats JSON values and lists as RabbitMQ's error messages and tools do: as Erlang terms, with Erlang's line breaks. Values of AMQP
 // field tables are formatted by protocol.ErlangTerm.
 package erlang
 

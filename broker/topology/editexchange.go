@@ -5,6 +5,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/erlang"
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
@@ -127,21 +128,10 @@ func (c *Catalog) exchangeCount() (count int64) {
 	return count
 }
 
-// atom formats a name as an Erlang atom: quoted unless it is a plain word.
-func atom(name string) string {
-	for i, r := range name {
-		letter := r >= 'a' && r <= 'z'
-		if !letter && (i == 0 || r != '_' && r != '@' && (r < '0' || r > '9') && (r < 'A' || r > 'Z')) {
-			return "'" + name + "'"
-		}
-	}
-	return name
-}
-
 func equivalentExchange(have *Exchange, d ExchangeDeclaration) *protocol.Error {
 	where := check.ExchangeName(have.VHost, have.Name)
 	if have.Type != d.Type {
-		return check.Inequivalent("type", where, "'"+atom(d.Type)+"'", "'"+atom(have.Type)+"'")
+		return check.Inequivalent("type", where, "'"+erlang.Atom(d.Type)+"'", "'"+erlang.Atom(have.Type)+"'")
 	}
 	return cmp.Or(
 		check.EquivalentFlag("durable", where, have.Durable, d.Durable),

@@ -243,7 +243,7 @@ func clusterStatus(c *call) (output, error) {
 	if len(lines) > 0 {
 		section(&b, "Groups", lines...)
 	}
-	return output{text: b.String(), value: object{
+	return output{text: b.String(), erlang: s.asErlang(o.Cluster), value: object{
 		"cluster_name": o.Cluster, "disk_nodes": s.disk, "running_nodes": s.running, "alarms": s.alarms, "partitions": object{}, "cluster_tags": append([][]string{}, tags...),
 		"listeners": s.listeners, "cpu_cores": s.cores, "maintenance_status": s.maintenance, "versions": s.versions, "groups": groups,
 		"feature_flags": features,

@@ -18,6 +18,12 @@ var (
 )
 
 func eval(c *call) (output, error) {
+	out, err := evaluate(c)
+	out.erlang = out.text
+	return out, err
+}
+
+func evaluate(c *call) (output, error) {
 	expression := strings.TrimSpace(c.first(""))
 	if expression == "node()." {
 		name, err := c.node()

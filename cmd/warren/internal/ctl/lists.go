@@ -138,8 +138,8 @@ func queuesListed(c *call) ([]object, error) {
 	online, offline := c.has("online"), c.has("offline")
 	rows, err := queuesThat(c, func(q object) bool { return online == offline || offline == isOffline(q) })
 	for _, q := range rows {
-		if q["leader"] == nil && !isOffline(q) { // of a classic queue the API has only the node
-			q["leader"] = q["node"]
+		if q["leader"] == nil && q["members"] == nil && !isOffline(q) { // of a classic queue the API has only the node
+			q["leader"], q["members"] = q["node"], []any{q["node"]}
 		}
 	}
 	if err == nil && slices.ContainsFunc(wanted(c.args), func(name string) bool { return strings.Contains(name, "_consumer_") }) {
@@ -170,7 +170,7 @@ func offlineQueues(c *call) ([]object, error) { return queuesThat(c, isOffline) 
 // queuesThat returns the wanted queues of the vhost; with --local, only those that the node leads.
 func queuesThat(c *call, wanted func(object) bool) ([]object, error) {
 	path := api("queues", c.host()) + "?columns=" + fieldsOf(c.cmd.columns.chosen(c)) + ",state"
-	if c.has("local") || strings.Contains(path, ",leader") {
+	if c.has("local") || strings.Contains(path, ",leader") || strings.Contains(path, ",members") {
 		path += ",node"
 	}
 	if !c.has("local") {

@@ -136,7 +136,7 @@ func isNumber(text string) bool {
 }
 
 // formatters are the names that --formatter takes.
-var formatters = []string{"table", "json", "csv", "pretty_table", "json_stream", "string", "report"}
+var formatters = []string{"table", "json", "csv", "pretty_table", "json_stream", "erlang", "string", "report"}
 
 // timeoutMax is the longest timeout of a command: thirty years, in seconds.
 const timeoutMax = 1e9

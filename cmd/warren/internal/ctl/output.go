@@ -27,6 +27,7 @@ type output struct {
 	rows    [][]any
 	text    string
 	value   any
+	erlang  string // the term for --formatter erlang; "": it is made of the other fields
 }
 
 // say returns an output of plain text.
@@ -47,6 +48,12 @@ func each[T, U any](list []T, f func(T) U) (made []U) {
 
 func (o output) write(c *call) error {
 	switch {
+	case c.formatter == "erlang":
+		term, err := o.asErlang(c.cmd.name)
+		if err == nil && term != "" {
+			_, err = fmt.Fprintln(c.Stdout, term)
+		}
+		return err
 	case o.columns != nil:
 		return o.writeRows(c)
 	case c.formatter == "json" && o.value != nil:
