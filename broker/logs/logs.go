@@ -21,6 +21,8 @@ type Output struct {
 	JSON   bool // one object per line; otherwise text
 	// Level is the minimum level written to it.
 	Level zerolog.Level
+	// Area makes it the only output of that area, and of no other. Default: it gets all areas that have no output of their own.
+	Area string
 }
 
 // Areas have a level of their own.
@@ -34,7 +36,7 @@ type Levels map[string]zerolog.Level
 
 // Book is the log.
 type Book struct {
-	out     zerolog.Logger
+	out     map[string]zerolog.Logger // by Output.Area
 	outputs []*output
 	areas   map[string]*area
 }
@@ -53,6 +55,7 @@ func (a *area) Run(e *zerolog.Event, level zerolog.Level, _ string) {
 type output struct {
 	zerolog.LevelWriter
 	level atomic.Int32
+	area  string
 }
 
 // WriteLevel implements zerolog.LevelWriter.
@@ -69,29 +72,35 @@ const timeFormat = "2006-01-02 15:04:05.000"
 // New makes a Book. It sets the precision of the time for all loggers of the process.
 func New(levels Levels, outputs ...Output) *Book {
 	zerolog.TimeFieldFormat = zerolog.TimeFormatUnixMs
-	b := &Book{areas: map[string]*area{rest: {}}}
+	b := &Book{areas: map[string]*area{rest: {}}, out: map[string]zerolog.Logger{}}
 	for _, name := range Areas {
 		b.areas[name] = &area{}
 	}
-	writers := make([]io.Writer, len(outputs))
-	for i, o := range outputs {
+	writers := map[string][]io.Writer{"": nil}
+	for _, o := range outputs {
 		w := o.Writer
 		if !o.JSON {
 			w = &text{console: zerolog.ConsoleWriter{Out: w, NoColor: true, TimeFormat: timeFormat}}
 		}
-		out := &output{LevelWriter: zerolog.MultiLevelWriter(zerolog.SyncWriter(w))}
+		out := &output{LevelWriter: zerolog.MultiLevelWriter(zerolog.SyncWriter(w)), area: o.Area}
 		out.level.Store(int32(o.Level))
 		b.outputs = append(b.outputs, out)
-		writers[i] = out
+		writers[o.Area] = append(writers[o.Area], out)
 	}
-	b.out = zerolog.New(zerolog.MultiLevelWriter(writers...)).With().Timestamp().Logger()
+	for name, list := range writers {
+		b.out[name] = zerolog.New(zerolog.MultiLevelWriter(list...)).With().Timestamp().Logger()
+	}
 	b.SetLevels(levels)
 	return b
 }
 
 // Area returns the logger of an area.
 func (b *Book) Area(name string) zerolog.Logger {
-	return b.out.Hook(cmp.Or(b.areas[name], b.areas[rest]))
+	out, own := b.out[name]
+	if !own {
+		out = b.out[""]
+	}
+	return out.Hook(cmp.Or(b.areas[name], b.areas[rest]))
 }
 
 // SetLevels sets the levels of all areas.
@@ -124,10 +133,13 @@ func (b *Book) SetLevel(name string, level zerolog.Level) error {
 // SetOutput sets the minimum level of the i-th output.
 func (b *Book) SetOutput(i int, level zerolog.Level) { b.outputs[i].level.Store(int32(level)) }
 
-// Write writes a line that is already a JSON object, without a level, to all outputs. It is shown as info, and bypasses the level filters.
+// Write writes a line that is already a JSON object, without a level, to the outputs of the default area. It is shown as info, and bypasses the level filters.
 func (b *Book) Write(line []byte) (int, error) {
 	leveled := append([]byte(`{"level":"info",`), bytes.TrimPrefix(line, []byte("{"))...)
 	for _, o := range b.outputs {
+		if o.area != "" {
+			continue
+		}
 		if _, err := o.LevelWriter.Write(leveled); err != nil {
 			return 0, err
 		}

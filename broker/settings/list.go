@@ -34,7 +34,7 @@ func web(kind, what string) []Setting {
 }
 
 // List is every setting there is, in the order in which they are shown.
-var List = slices.Concat(nodeSettings, web("management", "the HTTP API"), web("prometheus", "Prometheus"), furtherSettings, syslogSettings, loginSettings)
+var List = slices.Concat(nodeSettings, web("management", "the HTTP API"), web("prometheus", "Prometheus"), furtherSettings, syslogSettings, layoutSettings(), logFileSettings(), loginSettings)
 
 // nodeSettings are the settings for start-up, the cluster, AMQP listeners and TLS.
 var nodeSettings = []Setting{
@@ -277,10 +277,6 @@ var furtherSettings = []Setting{
 	{Name: "log.file", Also: []string{"RABBITMQ_LOGS"}, Text: "also log to this file; false, or - in the environment, for none"},
 	{Name: "log.file.level", Kind: Level, Reload: true, Text: "minimum level of the log file"},
 	{Name: "log.file.formatter", Kind: Choice, Choices: outputs, Default: "plaintext", Text: "format of the log lines"},
-	{Name: "log.file.rotation.size", Kind: Number, Text: "bytes at which the log file is rotated; default: never"},
-	{Name: "log.file.rotation.date", Text: "when the log file is rotated: $D0 daily at midnight, $W0D23 on Sundays at 23:00, $M1 monthly, $H0 hourly; default: never"},
-	{Name: "log.file.rotation.count", Kind: Number, Default: "0", Text: "rotated log files that are kept"},
-	{Name: "log.file.rotation.compress", Kind: Boolean, Default: "false", Text: "compress rotated log files with gzip"},
 	{Name: "log.journald", Kind: Boolean, Default: "false", Text: "log to standard output, which systemd passes to the journal, even with log.console = false"},
 	{Name: "log.exchange", Kind: Boolean, Default: "true", Text: "true: permissions alone decide who may bind to amq.rabbitmq.log; otherwise only administrators may"},
 	{Name: "log.default.level", Kind: Level, Reload: true, Text: "minimum level of areas that have no level of their own; default: the lowest level of an output, where one without a level counts as info"},

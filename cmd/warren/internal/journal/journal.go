@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -29,21 +27,40 @@ type Journal struct {
 	syslog  *syslogServer // nil: there is none
 	outlets []*outlet
 	Names   []string // where the log goes, as RabbitMQ names it
-	outputs []string // the settings with the level of each output
+	outputs []string // the settings with the level of each output, up to the files of areas
+	ignored []error  // to be logged once the log is open
 }
 
 // Open opens the outputs that the settings name.
 func Open(v *settings.Values) (*Journal, error) {
 	j := &Journal{}
-	var outputs []logs.Output
-	add := func(w io.Writer, key string) {
-		j.outputs = append(j.outputs, key+".level")
-		outputs = append(outputs, logs.Output{Writer: w, JSON: v.Text(key+".formatter") == "json"})
+	outputs, err := j.openOutputs(v)
+	if err != nil {
+		return nil, err
 	}
-	var ignored error
+	j.Book = logs.New(nil, append(outputs, j.openAreaFiles(v)...)...)
+	if err := j.openAudit(v); err != nil {
+		return nil, err
+	}
+	err = j.Reload(v)
+	logger := j.Area("default")
+	for _, ignored := range j.ignored {
+		logger.Warn().Msg(ignored.Error())
+	}
+	return j, err
+}
+
+// ignore notes a setting that the log does without. err may be nil.
+func (j *Journal) ignore(err error) {
+	if err != nil {
+		j.ignored = append(j.ignored, err)
+	}
+}
+
+// openOutputs opens the outputs of the areas that have no file of their own.
+func (j *Journal) openOutputs(v *settings.Values) (outputs []logs.Output, _ error) {
 	if v.Boolean("log.console") || v.Boolean("log.journald") {
-		add(j.outlet(os.Stdout, "<stdout>"), "log.console")
-		j.Names = append(j.Names, "<stdout>")
+		outputs = append(outputs, j.formatted(v, "log.console", j.outlet(os.Stdout, "<stdout>"), "<stdout>"))
 	}
 	if v.Boolean("log.syslog") {
 		output, err := j.openSyslog(v)
@@ -53,27 +70,48 @@ func Open(v *settings.Values) (*Journal, error) {
 		outputs = append(outputs, output)
 	}
 	if name := fileName(v); name != "" {
-		switch file, err := j.open(v, name); {
+		switch file, err := j.open(v, name, "log.file"); {
 		case err == nil:
-			file.rotation, ignored = readRotation(v)
-			add(j.outlet(file, file.name), "log.file")
-			j.Names = append(j.Names, file.name)
+			outputs = append(outputs, j.formatted(v, "log.file", file.outlet, file.name))
 		case v.Said("log.file"):
 			return nil, err
 		default: // nobody has asked for this file by name
 			fmt.Fprintln(os.Stderr, "warren:", err)
 		}
 	}
-	j.Book = logs.New(nil, outputs...)
-	if err := j.openAudit(v); err != nil {
-		return nil, err
+	return outputs, nil
+}
+
+// formatted returns the output that the settings under a key describe, and notes its name and level.
+func (j *Journal) formatted(v *settings.Values, key string, to io.Writer, name string) logs.Output {
+	j.Names, j.outputs = append(j.Names, name), append(j.outputs, key+".level")
+	l, err := readLayout(v, key)
+	if j.ignore(err); l == nil {
+		return logs.Output{Writer: to, JSON: v.Text(key+".formatter") == "json"}
 	}
-	err := j.Reload(v)
-	logger := j.Area("default")
-	if ignored != nil {
-		logger.Warn().Msg(ignored.Error())
+	l.to = to
+	return logs.Output{Writer: l, JSON: true}
+}
+
+// openAreaFiles returns an output for each area with a file of its own. If that is the main file, or cannot be opened, the area stays with the others.
+func (j *Journal) openAreaFiles(v *settings.Values) (outputs []logs.Output) {
+	main := slices.Clone(j.files)
+	for _, area := range settings.FileAreas {
+		name := v.Text("log." + area + ".file")
+		if name == "" || name == "false" {
+			continue
+		}
+		file, err := j.open(v, name, "log."+area)
+		if err != nil {
+			j.ignore(fmt.Errorf("log.%s.file is left out: %w", area, err))
+		} else if !slices.Contains(main, file) {
+			outputs = append(outputs, logs.Output{Writer: file.outlet, Area: area})
+			if !slices.Contains(j.Names, file.name) {
+				j.Names = append(j.Names, file.name)
+			}
+		}
 	}
-	return j, err
+	return outputs
 }
 
 // openSyslog returns the output for a syslog server.
@@ -91,20 +129,18 @@ func (j *Journal) openSyslog(v *settings.Values) (logs.Output, error) {
 	return logs.Output{Writer: format, JSON: true}, nil
 }
 
-// openAudit opens the audit log. The outlet of the log file, if there is one, must be the last so far.
+// openAudit opens the audit log.
 func (j *Journal) openAudit(v *settings.Values) error {
-	switch name := v.Text("log.audit"); {
-	case name == "":
-	case name == "-":
+	switch name := v.Text("log.audit"); name {
+	case "":
+	case "-":
 		j.Audit = audit.New(j.Book)
-	case len(j.files) > 0 && j.files[0].isAt(pathOf(v, name)): // one writer, which may rotate the file
-		j.Audit = audit.New(j.outlets[len(j.outlets)-1])
 	default:
-		file, err := j.open(v, name)
+		file, err := j.open(v, name, "")
 		if err != nil {
 			return err
 		}
-		j.Audit = audit.New(j.outlet(file, file.name))
+		j.Audit = audit.New(file.outlet)
 	}
 	return nil
 }
@@ -145,8 +181,13 @@ func pathOf(v *settings.Values, name string) string {
 	return name
 }
 
-func (j *Journal) open(v *settings.Values, name string) (*logFile, error) {
+// open opens a log file, with the rotation of the settings under a key, if one is given. A file that is open already keeps its one
+// writer, which may rotate it.
+func (j *Journal) open(v *settings.Values, name, key string) (*logFile, error) {
 	file := &logFile{name: pathOf(v, name)}
+	if at := slices.IndexFunc(j.files, func(f *logFile) bool { return f.isAt(file.name) }); at >= 0 {
+		return j.files[at], nil
+	}
 	late := time.AfterFunc(time.Second, func() {
 		fmt.Fprintf(os.Stderr, "warren: the start waits for the log file %s to open; a named pipe needs a reader\n", file.name)
 	})
@@ -154,6 +195,12 @@ func (j *Journal) open(v *settings.Values, name string) (*logFile, error) {
 	if err := file.reopen(); err != nil {
 		return nil, err
 	}
+	if key != "" {
+		rotation, err := readRotation(v, key)
+		file.rotation = rotation
+		j.ignore(err)
+	}
+	file.outlet = j.outlet(file, file.name)
 	j.files = append(j.files, file)
 	return file, nil
 }
@@ -220,78 +267,6 @@ func (j *Journal) Close() (err error) {
 		err = errors.Join(err, f.file.Load().Close())
 	}
 	return err
-}
-
-// logFile is a file that lines are appended to. It may be a pipe without a reader: reopen waits neither for a write nor for a reader.
-type logFile struct {
-	name     string
-	file     atomic.Pointer[os.File]
-	rotation *rotation // nil: none
-	stuck    bool      // the last rotation has failed. owner: Write
-}
-
-const fileMode = 0o640
-
-// reopen opens or reopens the file by its name. If that fails, the previous file stays in use.
-func (f *logFile) reopen() error {
-	var file *os.File
-	flags := os.O_APPEND | os.O_CREATE | os.O_WRONLY
-	if f.file.Load() != nil {
-		flags |= syscall.O_NONBLOCK
-	}
-	err := os.MkdirAll(filepath.Dir(f.name), 0o750)
-	if err == nil {
-		file, err = os.OpenFile(f.name, flags, fileMode)
-	}
-	if err != nil {
-		return fmt.Errorf("the log file %s (log.file, log.audit, log.dir): %w", f.name, err)
-	}
-	if before := f.file.Swap(file); before != nil {
-		return before.Close()
-	}
-	return nil
-}
-
-// Write implements io.Writer. If the file is replaced during a write, the rest goes to the new one.
-func (f *logFile) Write(line []byte) (written int, err error) {
-	if f.rotation != nil {
-		f.rotateIfDue()
-	}
-	for {
-		file := f.file.Load()
-		n, err := file.Write(line[written:])
-		if written += n; !errors.Is(err, os.ErrClosed) || f.file.Load() == file {
-			return written, err
-		}
-	}
-}
-
-// isAt reports whether a path names the file that is open.
-func (f *logFile) isAt(path string) bool {
-	open, unknown := f.file.Load().Stat()
-	named, err := os.Stat(path)
-	return unknown == nil && err == nil && os.SameFile(open, named)
-}
-
-// rotateIfDue rotates the file. While that fails, lines go to the file that is open.
-func (f *logFile) rotateIfDue() {
-	open, err := f.file.Load().Stat()
-	if err != nil || !f.rotation.isDue(open, time.Now()) {
-		return
-	}
-	if _, err := os.Readlink(f.name); err == nil { // such as /dev/stdout
-		return
-	}
-	if f.isAt(f.name) { // otherwise it has been moved aside already
-		err = f.rotation.rotate(f.name)
-	}
-	if err == nil {
-		err = f.reopen()
-	}
-	if err != nil && !f.stuck {
-		fmt.Fprintln(os.Stderr, "warren: the log file cannot be rotated:", err)
-	}
-	f.stuck = err != nil
 }
 
 // SetNamedLevel changes the level of an area, by the names that settings have.

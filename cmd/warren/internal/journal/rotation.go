@@ -31,10 +31,13 @@ type rotation struct {
 	compressing sync.WaitGroup
 }
 
-// readRotation returns the rotation of the settings; nil if there is none. An invalid date is reported and left out, as in RabbitMQ.
-func readRotation(v *settings.Values) (*rotation, error) {
-	const prefix = "log.file.rotation."
+// readRotation returns the rotation of a file, such as log.file; nil if there is none. An invalid date is reported and left out, as in RabbitMQ.
+func readRotation(v *settings.Values, file string) (*rotation, error) {
+	prefix := file + ".rotation."
 	at, err := parseSchedule(v.Text(prefix + "date"))
+	if err != nil {
+		err = fmt.Errorf("%sdate: %w", prefix, err)
+	}
 	if at == nil && v.Number(prefix+"size") == 0 {
 		return nil, err
 	}
@@ -128,7 +131,7 @@ func parseSchedule(text string) (*schedule, error) {
 	}
 	parts := scheduleForm.FindStringSubmatch(text)
 	if parts == nil || text == "$" {
-		return nil, fmt.Errorf("log.file.rotation.date: %q is no moment such as $D0, $W0D23 or $M1, and is left out", text)
+		return nil, fmt.Errorf("%q is no moment such as $D0, $W0D23 or $M1, and is left out", text)
 	}
 	number := func(text string, absent int) int {
 		if n, err := strconv.Atoi(text); err == nil {

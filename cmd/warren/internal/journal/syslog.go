@@ -57,7 +57,7 @@ func (f *syslogFormat) WriteLevel(level zerolog.Level, line []byte) (int, error)
 	}
 	var body io.Writer = &message
 	if !f.json {
-		body = zerolog.ConsoleWriter{Out: &message, NoColor: true, PartsOrder: []string{zerolog.MessageFieldName}}
+		body = messageWriter(&message)
 	}
 	if _, err := body.Write(line); err != nil {
 		return 0, err
