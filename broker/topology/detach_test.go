@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -43,6 +45,54 @@ func TestBindingsThatGoTogetherLeaveWhatAStartFinds(t *testing.T) {
 				t.Fatalf("seed %d, step %d: it has\n%s\na start finds\n%s", seed, step, got, want)
 			}
 		}
+	}
+}
+
+// TestChangesDuringALargeDeletion leave its remaining parts to the node that makes it, unless they could inherit some, or it has stopped.
+func TestChangesDuringALargeDeletion(t *testing.T) {
+	deleteQueue := func(e *Editor) error { return e.DeleteQueue(ctx, "/", "a/q", 0, nil) }
+	deleteExchange := func(e *Editor) error { return e.DeleteExchange(ctx, "/", "a/x", false, &actor{}, nil) }
+	deleteVHost := func(e *Editor) error { _, err := e.DeleteVHost(ctx, "/"); return err }
+	unrelated := func(w *world) {
+		w.queue("a")
+		w.exchange("b", "fanout")
+		w.bind(to("b", "a", "1"))
+		w.must(w.DeleteQueue(ctx, "/", "a", 0, nil))
+	}
+	for name, c := range map[string]struct {
+		remove func(*Editor) error
+		change func(*world)
+		sweeps bool
+	}{
+		"beside a queue":     {deleteQueue, unrelated, false},
+		"beside an exchange": {deleteExchange, unrelated, false},
+		"beside a vhost":     {deleteVHost, func(w *world) { w.queue("a/q", func(d *QueueDeclaration) { d.VHost = "other" }) }, false},
+		"the same queue":     {deleteQueue, func(w *world) { w.queue("a/q") }, true},
+		"the same exchange":  {deleteExchange, func(w *world) { w.exchange("a/x", "direct") }, true},
+		"the same vhost":     {deleteVHost, func(w *world) { _, err := w.PutVHost(ctx, "/", nil); w.must(err) }, true},
+		"it has stopped":     {deleteQueue, func(w *world) { time.Sleep(editTime); w.queue("a") }, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			_, err := w.PutVHost(ctx, "other", nil)
+			w.must(err)
+			w.exchange("a/x", "direct")
+			w.queue("a/q")
+			for i := range manyOps + 1 {
+				w.bind(to("a/x", "a/q", strconv.Itoa(i)))
+			}
+			if c.remove(w.half(1)) == nil {
+				t.Fatalf("%s: it is whole", name)
+			}
+			c.change(w)
+			found := w.anew()
+			if left := found.orphans.Len(); (left == 0) != c.sweeps {
+				t.Errorf("%s: %d orphans are left", name, left)
+			}
+			if q := found.VHost("/").Queue("a/q"); q != nil && q.BindingCount() > 0 {
+				t.Errorf("%s: %d bindings are back", name, q.BindingCount())
+			}
+		})
 	}
 }
 

@@ -107,6 +107,7 @@ type Editor struct {
 	arrived    chan struct{} // closed when current changes
 	unreadable meta.Unreadable
 	commits    commits
+	swept      time.Time // when the number of orphans last changed
 }
 
 // Open loads the metadata and follows it.
@@ -148,6 +149,9 @@ func (e *Editor) follow(event meta.Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	change := e.buildReadable(event)
+	if change.Catalog.orphans.Len() != e.Catalog().orphans.Len() {
+		e.swept = time.Now()
+	}
 	e.current.Store(change.Catalog)
 	close(e.arrived)
 	e.arrived = make(chan struct{})

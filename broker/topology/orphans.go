@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/benbjohnson/immutable"
 
@@ -15,8 +16,10 @@ import (
 // A deletion too large for one etcd transaction is split into several, of which the first is decisive (parentsFirst). A node that fails
 // after the first leaves the rest behind. Likewise, a queue may be bound on one node just as it is deleted on another. Such a leftover is
 // an orphan: a pair whose vhost, user, exchange or queue is gone. The Catalog keeps only its key. A new object of the same name would
-// inherit the orphan, so every change first removes all orphans (Editor.sweep). An orphan cannot belong to an object created later, because
+// inherit the orphan, so a change first removes all orphans (Editor.sweep). An orphan cannot belong to an object created later, because
 // every write is guarded by the revision of its parent.
+//
+// While another node is still at work on a large deletion, a sweep would only collide with it. Changes that cannot inherit anything go ahead.
 
 // orphan records an orphaned key.
 func (b *builder) orphan(key string, revision int64) { b.orphaned[key] = revision }
@@ -148,11 +151,42 @@ func (e *Editor) sweep(ctx context.Context, c *Catalog) (revision int64, err err
 	return e.send(ctx, txn, nil)
 }
 
+// beingSwept reports whether there are many orphans, and another node seems to be removing them.
+func (e *Editor) beingSwept(c *Catalog) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return c.orphans.Len() > manyOps && time.Since(e.swept) < editTime
+}
+
+// concernsOrphans reports whether an op might create an object that inherits an orphan, or involve an exchange that is doomed.
+func (c *Catalog) concernsOrphans(op meta.Op) bool {
+	section, names := splitKey(op.Key)
+	if section != sectionQueue && section != sectionExchange && section != sectionBinding || c.hasOrphan(key(sectionExchange, names[0])+"/", "") {
+		return true
+	}
+	return !op.Delete && section != sectionBinding && c.hasOrphan(key(sectionBinding, names[0])+"/", "/"+escape(names[1])+"/")
+}
+
+// hasOrphan reports whether the key of some orphan has a prefix, and contains a text.
+func (c *Catalog) hasOrphan(prefix, text string) bool {
+	it := c.orphans.Iterator()
+	for it.Seek(prefix); !it.Done(); {
+		k, _, _ := it.Next()
+		if !strings.HasPrefix(k, prefix) {
+			break
+		}
+		if strings.Contains(k, text) {
+			return true
+		}
+	}
+	return false
+}
+
 // sweepAfterCommit removes orphans caused by a change together with a concurrent one on another node: each may have removed one of the last
 // two bindings of an auto-delete exchange. It returns the revision of its last sweep, or revision if there was none. Orphans that it fails
 // to remove are left to the next change.
 func (e *Editor) sweepAfterCommit(ctx context.Context, revision int64) int64 {
-	for c := e.Catalog(); c.orphans.Len() > 0; c = e.Catalog() {
+	for c := e.Catalog(); c.orphans.Len() > 0 && !e.beingSwept(c); c = e.Catalog() {
 		swept, err := e.sweep(ctx, c)
 		if errors.Is(err, meta.ErrConflict) {
 			err = e.waitBeyond(ctx, c.Revision)
@@ -187,9 +221,9 @@ func weight(op *meta.Op) int {
 	return 2
 }
 
-// commit commits txn or, if there are orphans, sweeps those instead. again means that the caller must plan again on the newest Catalog.
+// commit commits txn or, if orphans are in its way, sweeps those instead. again means that the caller must plan again on the newest Catalog.
 func (e *Editor) commit(ctx context.Context, c *Catalog, txn meta.Txn, durable func(error)) (revision int64, again bool, err error) {
-	if c.orphans.Len() > 0 {
+	if c.orphans.Len() > 0 && (!e.beingSwept(c) || slices.ContainsFunc(txn.Ops, c.concernsOrphans)) {
 		if _, err = e.sweep(ctx, c); err == nil {
 			return 0, true, nil
 		}

@@ -2,6 +2,7 @@ package etcdmeta
 
 import (
 	"cmp"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -14,6 +15,10 @@ type part struct {
 	ops    []meta.Op
 }
 
+// deletionsMax is how many keys a part deletes even if etcd would take more. etcd answers nobody while it applies a transaction, which
+// takes seconds for tens of thousands, and the first part of a deletion may have a deadline.
+const deletionsMax = 1000
+
 // divide splits a transaction that is too large into parts, in the order of its ops. The first part decides. Every part carries the guards
 // of the keys that the transaction does not write, and those of or For the keys that the part writes. A failure between two parts leaves the rest
 // undone; the caller of such a transaction must define what that means, as topology.Editor does.
@@ -22,7 +27,11 @@ func (s *Store) divide(guards []meta.Guard, ops []meta.Op) []part {
 	for i := range ops {
 		octets += s.opSize(&ops[i])
 	}
-	if len(ops) <= s.MaxOps && compared(guards) <= s.MaxOps && octets <= s.MaxBytes {
+	maxOps := s.MaxOps
+	if !slices.ContainsFunc(ops, func(op meta.Op) bool { return !op.Delete }) {
+		maxOps = min(maxOps, deletionsMax)
+	}
+	if len(ops) <= maxOps && compared(guards) <= s.MaxOps && octets <= s.MaxBytes {
 		return []part{{guards: guards, ops: ops}}
 	}
 	place := make(map[string]int, len(guards)) // index of the op that writes a guarded key; -1: none does
@@ -43,7 +52,7 @@ func (s *Store) divide(guards []meta.Guard, ops []meta.Op) []part {
 			whole = append(whole, g)
 		}
 	}
-	most := s.MaxOps - compared(whole) - 1 // nested ops count one more
+	most := min(maxOps, s.MaxOps-compared(whole)-1) // nested ops count one more
 	var list []part
 	octets, count := 0, 0
 	for i := range ops {

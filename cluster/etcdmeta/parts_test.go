@@ -266,3 +266,29 @@ func TestTheFirstPartDoesNotWaitForTheRest(t *testing.T) {
 		t.Errorf("%v allocations for %d ops", allocations, count)
 	}
 }
+
+// TestALargeDeletionIsDividedThoughEtcdWouldTakeIt, unlike a change that also writes.
+func TestALargeDeletionIsDividedThoughEtcdWouldTakeIt(t *testing.T) {
+	s := &Store{Options: Options{MaxOps: EmbeddedMaxOps, MaxBytes: EmbeddedMaxBytes}}
+	var ops []meta.Op
+	for i := range 2*deletionsMax + 1 {
+		ops = append(ops, remove(fmt.Sprint("k", i)))
+	}
+	guards := []meta.Guard{{Key: "k0", Revision: 1}}
+	for _, c := range []struct {
+		ops  []meta.Op
+		want []int
+	}{
+		{ops[:deletionsMax], []int{deletionsMax}},
+		{ops, []int{deletionsMax, deletionsMax, 1}},
+		{append(slices.Clone(ops), put("new", "v")), []int{len(ops) + 1}},
+	} {
+		var sizes []int
+		for _, p := range s.divide(guards, c.ops) {
+			sizes = append(sizes, len(p.ops))
+		}
+		if !slices.Equal(sizes, c.want) {
+			t.Errorf("%d ops go in parts of %v, want %v", len(c.ops), sizes, c.want)
+		}
+	}
+}
