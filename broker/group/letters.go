@@ -29,7 +29,7 @@ func (g *Group) noteVHostless(change topology.Change) {
 		g.vhostless = map[queue.ID]bool{}
 	}
 	for _, c := range change.Queues {
-		if c.After == nil && slices.Contains(change.VHosts, c.Before.VHost) {
+		if c.After == nil && c.Before.Group == g.ID && slices.Contains(change.VHosts, c.Before.VHost) {
 			g.vhostless[queue.ID(c.Before.ID)] = true
 		}
 	}

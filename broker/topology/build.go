@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/benbjohnson/immutable"
+
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
@@ -21,8 +23,9 @@ type builder struct {
 	stale     map[string][]policyChange // by vhost
 	newVHosts map[string]bool           // vhosts that this event creates
 
-	emptied  []*Exchange      // auto-delete exchanges that lost their last binding
-	orphaned map[string]int64 // revisions of the keys that this event has orphaned
+	emptied  []*Exchange       // auto-delete exchanges that lost their last binding
+	orphaned map[string]int64  // revisions of the keys that this event has orphaned
+	byID     map[uint64]*Queue // this event's changes to Catalog.byID; nil: removed
 }
 
 // Change describes the effect of an event to listeners.
@@ -52,7 +55,10 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	for i := range e.Changes {
 		next.Newest = max(next.Newest, e.Changes[i].Revision)
 	}
-	b := builder{next: &next, vhosts: map[string]*VHost{}, node: node, stale: map[string][]policyChange{}, newVHosts: map[string]bool{}, orphaned: map[string]int64{}}
+	b := builder{
+		next: &next, vhosts: map[string]*VHost{}, node: node, stale: map[string][]policyChange{}, newVHosts: map[string]bool{},
+		orphaned: map[string]int64{}, byID: map[uint64]*Queue{},
+	}
 	parsed := parseChanges(e.Changes)
 	for _, kv := range parsed { // parents first: they take their contents with them, which is cheaper than one by one
 		if kv.Value == nil {
@@ -72,6 +78,7 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	b.repolicy()
 	b.orphanEmptied()
 	b.keepOrphans()
+	b.keepIDs()
 	for name, v := range b.vhosts {
 		if v == nil {
 			next.vhosts = next.vhosts.Delete(name)
@@ -84,6 +91,32 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	}
 	b.change.Catalog = &next
 	return b.change, nil
+}
+
+// keepIDs applies the event's changes to Catalog.byID. Each costs as much as several entries of a new map, so with many it builds one.
+func (b *builder) keepIDs() {
+	if len(b.byID) <= b.next.byID.Len()/4 {
+		for id, q := range b.byID {
+			if q == nil {
+				b.next.byID = b.next.byID.Delete(id)
+			} else {
+				b.next.byID = b.next.byID.Set(id, q)
+			}
+		}
+		return
+	}
+	all := immutable.NewMapBuilder[uint64, *Queue](nil)
+	for q := range b.next.Machines {
+		if _, changed := b.byID[q.ID]; !changed {
+			all.Set(q.ID, q)
+		}
+	}
+	for id, q := range b.byID {
+		if q != nil {
+			all.Set(id, q)
+		}
+	}
+	b.next.byID = all.Map()
 }
 
 // parsedKV is a change with its key split into section and names.
@@ -304,7 +337,7 @@ func (b *builder) shareDeclared(q *Queue) {
 
 func (b *builder) setQueue(v *VHost, q *Queue) {
 	v.queues = v.queues.Set(q.Name, q)
-	b.next.byID = b.next.byID.Set(q.ID, q)
+	b.byID[q.ID] = q
 }
 
 func (b *builder) remove(kv parsedKV) {
@@ -359,7 +392,7 @@ func (b *builder) removeExchange(v *VHost, name string) {
 func (b *builder) removeQueue(v *VHost, name string) {
 	if q := v.Queue(name); q != nil {
 		v.queues = v.queues.Delete(name)
-		b.next.byID = b.next.byID.Delete(q.ID)
+		b.byID[q.ID] = nil
 		b.orphanEdges(v, q.incoming)
 		b.change.Queues = append(b.change.Queues, QueueChange{Before: q})
 	}
@@ -372,7 +405,7 @@ func (b *builder) removeVHost(name string) {
 		return
 	}
 	for q := range v.Queues {
-		b.next.byID = b.next.byID.Delete(q.ID)
+		b.byID[q.ID] = nil
 		b.change.Queues = append(b.change.Queues, QueueChange{Before: q})
 	}
 	v.Exchanges(func(x *Exchange) bool { b.forgetMemory(v, x); return true })

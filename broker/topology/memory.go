@@ -24,7 +24,7 @@ func (b *builder) addMemoryQueue(v *VHost, x *Exchange) {
 	if x.kind.Memory == matching.Deduplicates {
 		v.deduplicating = append(slices.Clip(v.deduplicating), x.Name)
 	}
-	b.next.byID = b.next.byID.Set(q.ID, q)
+	b.byID[q.ID] = q
 	b.change.Queues = append(b.change.Queues, QueueChange{After: q})
 }
 
@@ -55,7 +55,7 @@ func (b *builder) forgetMemory(v *VHost, x *Exchange) {
 	if at := slices.Index(v.deduplicating, x.Name); at >= 0 {
 		v.deduplicating = slices.Concat(v.deduplicating[:at], v.deduplicating[at+1:])
 	}
-	b.next.byID = b.next.byID.Delete(x.Memory.ID)
+	b.byID[x.Memory.ID] = nil
 	b.change.Queues = append(b.change.Queues, QueueChange{Before: x.Memory})
 }
 

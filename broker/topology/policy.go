@@ -89,7 +89,10 @@ func (p *Policy) text(name string) (string, bool) {
 }
 
 func (p *Policy) number(name string) (int64, bool) {
-	n, _ := p.Value(name).(json.Number)
+	n, isNumber := p.Value(name).(json.Number)
+	if !isNumber {
+		return 0, false
+	}
 	i, err := n.Int64() // clamped if out of range
 	return i, err == nil || errors.Is(err, strconv.ErrRange)
 }
