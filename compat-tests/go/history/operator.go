@@ -70,22 +70,31 @@ func handovers(c *cluster, r *rand.Rand) error {
 	return nil
 }
 
-// replicaRemoved removes a node's replica of a queue, kills a node, and adds the replica back.
+// replicaRemoved removes a node's replica of a queue, kills a node, and adds the replica back. With more nodes than a group has
+// members, the node may have no replica: then it gets one, and loses it afterwards.
 func replicaRemoved(c *cluster, r *rand.Rand) error {
 	if err := c.awaitFullGroups(); err != nil {
 		return err
 	}
 	n := c.oneDisk(r)
 	replicas, who := "queues/quorum/%2F/"+replicatedQueue+"/replicas/", fmt.Sprintf(`{"node": %q}`, n.name)
-	if _, err := n.call("DELETE", replicas+"delete", who); err != nil {
+	add := func() (string, error) { return n.call("POST", replicas+"add", who) }
+	remove := func() (string, error) { return n.call("DELETE", replicas+"delete", who) }
+	undo, undone := add, "already_a_member" // a node that restarted empty because of damage gets replicas automatically
+	said, err := remove()
+	if len(c.nodes) > groupSize && strings.Contains(said, "not_a_member") {
+		undo, undone = remove, "not_a_member"
+		_, err = add()
+	}
+	if err != nil {
 		return c.unlessDamaged(err)
 	}
 	if err := killOne(c, r); err != nil {
 		return err
 	}
 	for late := time.Now().Add(readyTime); ; time.Sleep(100 * time.Millisecond) {
-		said, err := n.call("POST", replicas+"add", who)
-		if err == nil || strings.Contains(said, "already_a_member") { // a node that restarted empty because of damage gets replicas automatically
+		said, err := undo()
+		if err == nil || strings.Contains(said, undone) {
 			return c.awaitFullGroups()
 		}
 		if time.Now().After(late) { // until then the killed node may not be known to be back
