@@ -76,7 +76,12 @@ func TestAMissingFileOfLongMessagesIsNamed(t *testing.T) {
 	}
 	move(file, away)
 	p = run(t, dir, "--data-dir", data)
-	want := []string{"a", "b", "c", "d", "e", "f", bodies[12], "g"} // six fill the file
+	info, err := os.Stat(away)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lost := int(info.Size() / longBody) // a file's size follows from the memory that the broker has
+	want := append(strings.Split("abcdefg", "")[:lost], bodies[2*lost:]...)
 	var got []string
 	for ch := p.channel(); ; {
 		m, ok, err := ch.Get("q", true)
