@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -70,7 +69,7 @@ func TestChangesDuringALargeDeletion(t *testing.T) {
 		"the same queue":     {deleteQueue, func(w *world) { w.queue("a/q") }, true},
 		"the same exchange":  {deleteExchange, func(w *world) { w.exchange("a/x", "direct") }, true},
 		"the same vhost":     {deleteVHost, func(w *world) { _, err := w.PutVHost(ctx, "/", nil); w.must(err) }, true},
-		"it has stopped":     {deleteQueue, func(w *world) { time.Sleep(editTime); w.queue("a") }, true},
+		"it has stopped":     {deleteQueue, func(w *world) { w.swept = w.swept.Add(-editTime); w.queue("a") }, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
