@@ -20,6 +20,7 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
+	"github.com/warrenmq/warren/cmd/warren/internal/budget"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/journal"
@@ -56,6 +57,7 @@ type program struct {
 
 // serve runs a broker until it is told to stop.
 func serve(args []string, from settings.Sources) (err error) {
+	budget.DeferCollection()
 	configure.IgnoreProxies()
 	var rest []string
 	if from.Flags, rest, err = settings.ReadFlags(args); err != nil {

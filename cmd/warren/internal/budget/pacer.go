@@ -27,7 +27,17 @@ const (
 	liveLeast = 4 << 20
 	// sampleLeast is the shortest time over which the allocation rate is measured.
 	sampleLeast = 100 * time.Millisecond
+	// startPercent is the headroom until a Pacer has measured something. A start with little data needs no collection then.
+	startPercent = 400
 )
+
+// DeferCollection gives the collector the headroom for a start, unless the variable GOGC is set. Initialising the libraries has used up
+// most of Go's default, so it must be called before anything else.
+func DeferCollection() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(startPercent)
+	}
+}
 
 // heap holds what the collector's headroom depends on. Sizes are in bytes.
 type heap struct {
@@ -106,14 +116,14 @@ func (c *Pacer) Limit(budget uint64) {
 
 func (c *Pacer) run() {
 	defer close(c.stopped)
-	usual := debug.SetGCPercent(100)
+	usual := debug.SetGCPercent(startPercent)
 	defer debug.SetGCPercent(usual)
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/scan/total:bytes"},
 		{Name: "/cpu/classes/gc/total:cpu-seconds"}, {Name: "/gc/cycles/total:gc-cycles"},
 	}
 	metrics.Read(samples)
-	set, allocated := 100, meter{total: samples[1].Value.Uint64(), at: time.Now()}
+	set, allocated := startPercent, meter{total: samples[1].Value.Uint64(), at: time.Now()}
 	var collections costMeter
 	for tick := time.Tick(time.Second); c.await(tick); {
 		metrics.Read(samples)

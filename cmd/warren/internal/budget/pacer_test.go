@@ -80,3 +80,14 @@ func TestOnlySeveralCostlyCollectionsInARowCount(t *testing.T) {
 		}
 	}
 }
+
+func TestAStartHasHeadroomUnlessTheOperatorHasSetIt(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(50))
+	for variable, want := range map[string]int{"": startPercent, "50": 50} {
+		t.Setenv("GOGC", variable)
+		DeferCollection()
+		if got := debug.SetGCPercent(50); got != want {
+			t.Errorf("with GOGC=%q the collector has %d %%", variable, got)
+		}
+	}
+}
