@@ -131,7 +131,7 @@ func (s *server) start(ctx context.Context) (err error) {
 		s.cluster.Serve(s.broker)
 		s.closeAll = append(s.closeAll, s.cluster.Rest)
 	}
-	time.AfterFunc(time.Second, budget.ReleaseProgram) // not while the first clients wait
+	time.AfterFunc(time.Second/2, budget.ReleaseProgram) // not while the first clients wait
 	return nil
 }
 
