@@ -59,3 +59,33 @@ func TestKeptBatchesOfMixedBodiesAreWholeAndTight(t *testing.T) {
 		}
 	}
 }
+
+// TestABurstToManyQueuesEndsByItsWork: messages that are alike share their runs however wide the route is, and no burst keeps a group
+// busy for long.
+func TestABurstToManyQueuesEndsByItsWork(t *testing.T) {
+	for _, c := range []struct{ groups, queues, sizes, want int }{
+		{groups: 1, queues: 1000, sizes: 1, want: 1049},
+		{groups: 1, queues: 16_000, sizes: 1, want: 66},
+		{groups: 1, queues: 17_000, sizes: 1, want: 62},
+		{groups: 4, queues: 25_000, sizes: 1, want: 11},
+		{groups: 1, queues: 1000, sizes: 2, want: 18},
+		{groups: 4, queues: 25_000, sizes: 2, want: 2},
+	} {
+		route := &routing.Route{}
+		for g := range c.groups {
+			route.Groups = append(route.Groups, routing.GroupQueues{Group: uint64(g + 1), Queues: make([]queue.ID, c.queues)})
+		}
+		p := &Publisher{Door: NewDoor(me, newWorld())}
+		for burst := range 2 {
+			messages := 0
+			for ; !p.Laden() && messages <= c.want; messages++ {
+				if err := p.Publish(1, 0, route, &message.Message{Body: make([]byte, messages%c.sizes)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := p.Flush(); err != nil || messages != c.want {
+				t.Errorf("%+v: burst %d has %d messages: %v", c, burst, messages, err)
+			}
+		}
+	}
+}

@@ -59,7 +59,8 @@ type Door struct {
 	links  map[uint64]*Backend
 	list   []*Backend // the values of links
 	open   []*Backend // with commands in their batch
-	spread int        // of what was published into these: see queue.Batch.Spread
+	copies int        // the messages in these, counted once for each of their queues
+	spread int        // of these messages but the first: see queue.Batch.Spread
 	long   bool       // one of these is full with a long body
 	unsent unsent
 
@@ -152,12 +153,24 @@ func (d *Door) hasUnapplied(l *Backend) bool {
 	return len(l.sizes) > 0
 }
 
-// spreadMost limits the Spread of the open batches. A group does nothing else while it puts a batch into its queues.
-const spreadMost = 256 << 10
+// Limits of the open batches. A group does nothing else while it puts a batch into its queues.
+const (
+	spreadMost = 256 << 10
+	copiesMost = 1 << 20 // messages that share a run have no Spread, but go one by one if any of their queues is full
+)
+
+// load counts a message that was published into the open batches. The first one's spread is exempt: on a very wide route it would end
+// the burst, and no message could share its run.
+func (d *Door) load(copies, spread int) {
+	if d.copies > 0 {
+		d.spread += spread
+	}
+	d.copies += copies
+}
 
 // Laden reports whether the caller should Flush and Wait before the burst ends, because its messages fan out to very many queues, or
 // because a further one would move a long body to new memory.
-func (d *Door) Laden() bool { return d.long || d.spread > spreadMost }
+func (d *Door) Laden() bool { return d.long || d.spread > spreadMost || d.copies > copiesMost }
 
 // Flush submits all open batches.
 func (d *Door) Flush() error {
@@ -168,7 +181,7 @@ func (d *Door) Flush() error {
 			failed = err
 		}
 	}
-	d.open, d.spread, d.long = d.open[:0], 0, false
+	d.open, d.copies, d.spread, d.long = d.open[:0], 0, 0, false
 	return failed
 }
 

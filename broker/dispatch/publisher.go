@@ -168,6 +168,7 @@ func (p *Publisher) remember(k *cachedExchange, key string, r *routing.Route) {
 // Publish appends a message to the open batch of every group on its route; each group answers once. number is the message's sequence number
 // on its channel, 0 if it needs no confirm. The message is borrowed only until Publish returns.
 func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *message.Message) error {
+	var copies, spread int
 	for i := range r.Groups {
 		g := &r.Groups[i]
 		backend, err := p.Backend(g.Group)
@@ -188,8 +189,9 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 		} else {
 			backend.SendMessage(channel, number, g.Queues, m)
 		}
-		p.spread += backend.batch.Spread() - before
+		copies, spread = copies+len(g.Queues), spread+backend.batch.Spread()-before
 	}
+	p.load(copies, spread)
 	return nil
 }
 

@@ -62,3 +62,21 @@ func TestMessagesForManyQueuesCountAsMany(t *testing.T) {
 		})
 	}
 }
+
+// TestLikeMessagesOfATransactionShareAVeryWideRoute, although the first alone counts for more than a part.
+func TestLikeMessagesOfATransactionShareAVeryWideRoute(t *testing.T) {
+	const queues, messages = 17_000, 100
+	n := newNode(t)
+	n.env.Budgets.Transactions.Resize(4 << 20)
+	ch := n.fanOut(queues)
+	err := ch.Tx()
+	for range messages {
+		err = errors.Join(err, ch.PublishWithContext(t.Context(), "amq.fanout", "", false, false, amqp.Publishing{}))
+	}
+	if err = errors.Join(err, ch.TxCommit()); err != nil {
+		t.Fatal(err)
+	}
+	if ready := n.ready(strconv.Itoa(queues - 1)); ready != messages {
+		t.Errorf("%d messages have arrived", ready)
+	}
+}

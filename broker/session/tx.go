@@ -20,6 +20,7 @@ type transaction struct {
 	returns  []byte            // basic.return frames
 	replies  []pendingReply    // direct replies
 	targets  map[uint64]string // names of the target queues, by id
+	noted    *routing.Route    // the last route whose queues are among them
 	refused  bool              // a message could not be routed
 	messages int64             // published, excluding direct replies
 	bytes    int               // of all parts
@@ -33,7 +34,7 @@ type transaction struct {
 // txPart holds consecutive messages of a transaction.
 type txPart struct {
 	batches map[uint64]*queue.Batch // by group
-	bytes   int                     // of the messages, with their spread
+	bytes   int                     // of the messages, with the spread of all but the first, so that others can share its runs
 }
 
 const (
@@ -123,6 +124,7 @@ func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *me
 	t.note(r, route)
 	size := m.Length()
 	part := t.partFor(size)
+	first := len(part.batches) == 0
 	for i := range route.Groups {
 		g := &route.Groups[i]
 		b := part.batches[g.Group]
@@ -137,7 +139,10 @@ func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *me
 		b.CountElsewhere(i > 0 && r.door.Counting())
 		b.Publish(c.number, number, g.Queues, m)
 		spread = b.Spread() - spread
-		part.bytes, t.bytes = part.bytes+spread, t.bytes+spread
+		t.bytes += spread
+		if !first {
+			part.bytes += spread
+		}
 		t.take(&r.env.Budgets.Transactions, b.Len()-length+spread-size) // the list of queues may be larger than the message itself
 		t.answers[txAnswer{g.Group, number}] = true
 	}
@@ -145,6 +150,10 @@ func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *me
 
 // note records the names of a route's target queues.
 func (t *transaction) note(r *reader, route *routing.Route) {
+	if route == t.noted {
+		return
+	}
+	t.noted = route
 	if t.targets == nil {
 		t.targets = map[uint64]string{}
 	}
