@@ -379,10 +379,10 @@ func (b *Broker) Close() error {
 		_ = b.management.Close()
 	}
 	b.registry.Close(shutdown())
+	b.waitForSessions()
 	if c := b.config.Cluster; c != nil && c.Dismissed != nil {
 		c.Dismissed()
 	}
-	b.waitForSessions()
 	if env := b.env.Load(); env != nil { // otherwise the start failed before the groups were opened
 		if b.accountant != nil {
 			b.accountant.finish()

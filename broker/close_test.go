@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -85,6 +86,23 @@ func TestFatalMayCloseAClosingBroker(t *testing.T) {
 		began := time.Now()
 		if err := b.Close(); err != nil || time.Since(began) >= closeTime {
 			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+// TestMetadataStayFreshUntilTheSessionsHaveEnded: they delete their exclusive and auto-delete queues, which takes seconds if they are thousands.
+func TestMetadataStayFreshUntilTheSessionsHaveEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newStage(t, 2, time.Sleep).brokers[0]
+		var ended, dismissed atomic.Bool
+		b.sessions.Go(func() {
+			<-b.running.Done()
+			time.Sleep(closeTime / 2)
+			ended.Store(true)
+		})
+		b.config.Cluster.Dismissed = func() { dismissed.Store(ended.Load()) }
+		if err := b.Close(); err != nil || !dismissed.Load() {
+			t.Errorf("%v; dismissed after the last session: %v", err, dismissed.Load())
 		}
 	})
 }

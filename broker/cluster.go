@@ -66,7 +66,7 @@ type Cluster struct {
 	LeaderLocator string
 	// Picture reports whether this node's metadata is fresh enough to route by. Nil: it always is.
 	Picture Picture
-	// Dismissed, if not nil, is called by Close once clients can publish no more. Picture need not be kept fresh from then on.
+	// Dismissed, if not nil, is called by Close once the sessions have ended, and deleted their queues. Picture need not be kept fresh from then on.
 	Dismissed func()
 	// Others are the other nodes that change the metadata. Nil: changes do not wait for them.
 	Others topology.Others

@@ -120,7 +120,7 @@ func (c *current) soon() {
 	}
 }
 
-// start keeps renewing the right until the broker has dismissed its clients, which can be seconds after Node.Rest. Not for longer: once
+// start keeps renewing the right until the broker's sessions have ended, which can be seconds after Node.Rest. Not for longer: once
 // the node is gone, changes on other nodes wait until its last right has ended.
 func (c *current) start(ctx context.Context) {
 	ctx, c.stop = context.WithCancel(context.WithoutCancel(ctx))
