@@ -20,7 +20,7 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 	go func() {
 		err := b.attemptRemoval(context.Background(), q, decided, b.removeEnded)
 		done()
-		if err == nil {
+		if err == nil || b.running.Err() != nil { // a stopping broker leaves the queue to the next leader, or to its next start
 			return
 		}
 		if b.lateQueues.Add(1) == 1 { // log only the first: thousands may end at the same time

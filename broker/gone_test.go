@@ -33,10 +33,7 @@ func (s *awayStore) Commit(ctx context.Context, t meta.Txn, durable func(error))
 func TestAnAutoDeleteQueueGoesThoughTheMetadataIsAway(t *testing.T) {
 	store := &awayStore{Memory: meta.NewMemory(nil, 0)}
 	var errorLines atomic.Int64
-	b := start(t, func(c *broker.Config) {
-		logger := zerolog.New(io.Discard).Level(zerolog.ErrorLevel).Hook(zerolog.HookFunc(func(*zerolog.Event, zerolog.Level, string) { errorLines.Add(1) }))
-		c.Meta, c.Logger = store, &logger
-	})
+	b := start(t, func(c *broker.Config) { c.Meta, c.Logger = store, countErrors(&errorLines) })
 	cl := connect(t, b)
 	cl.channel(1)
 	for _, name := range []string{"left", "consumed again"} {
@@ -226,4 +223,32 @@ func TestAnExpiredQueueThatIsUsedAndPutAgainStays(t *testing.T) {
 	e.client.send(2, &protocol.BasicCancel{ConsumerTag: tag})
 	expect[*protocol.BasicCancelOk](e.client, 2)
 	e.keepsAMessage(t)
+}
+
+// TestAStopDoesNotLogEachQueueThatItCannotRemove: there may be thousands, and it tries none of them again.
+func TestAStopDoesNotLogEachQueueThatItCannotRemove(t *testing.T) {
+	store := &awayStore{Memory: meta.NewMemory(nil, 0)}
+	var errorLines atomic.Int64
+	b := start(t, func(c *broker.Config) { c.Meta, c.Logger = store, countErrors(&errorLines) })
+	cl := connect(t, b)
+	cl.channel(1)
+	for _, name := range []string{"a", "b", "c"} {
+		cl.queue(1, protocol.QueueDeclare{Queue: name, AutoDelete: true})
+		cl.send(1, &protocol.BasicConsume{Queue: name, ConsumerTag: name})
+		expect[*protocol.BasicConsumeOk](cl, 1)
+	}
+	store.away.Store(true)
+	closed := make(chan error, 1)
+	go func() { closed <- b.Close() }()
+	expect[*protocol.ConnectionClose](cl, 0)
+	cl.send(0, &protocol.ConnectionCloseOk{})
+	if err := <-closed; err != nil || errorLines.Load() > 0 {
+		t.Errorf("%v; %d errors are logged", err, errorLines.Load())
+	}
+}
+
+// countErrors returns a logger that counts its lines of level error.
+func countErrors(lines *atomic.Int64) *zerolog.Logger {
+	logger := zerolog.New(io.Discard).Level(zerolog.ErrorLevel).Hook(zerolog.HookFunc(func(*zerolog.Event, zerolog.Level, string) { lines.Add(1) }))
+	return &logger
 }
