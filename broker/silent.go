@@ -14,7 +14,7 @@ import (
 // The clients of a node that dies or stops reconnect elsewhere before the cluster has declared it dead, and conflict with their own queues
 // and consumers. Many try only once. So they are not rejected immediately: they wait until the node's fate is known.
 
-// A client waits at most silentTime, which is the default lease, and the wait polls every silentEvery.
+// A client waits at most silentTime, which is the default lease, and the wait polls at most every silentEvery.
 const (
 	silentTime  = 10 * time.Second
 	silentEvery = 20 * time.Millisecond
@@ -70,16 +70,23 @@ func (d ownerWait) stays(q *topology.Queue) bool {
 			return stays
 		case <-d.stop:
 			return true
-		case <-time.After(silentEvery):
+		case <-time.After(d.pause()):
 		}
 	}
 	return d.has(q)
 }
 
+// pause returns the time until the next poll: a quarter of the wait so far. The questions of thousands of clients would otherwise hold up
+// the deletions that they wait for.
+func (d ownerWait) pause() time.Duration {
+	left := time.Until(d.over)
+	return max(silentEvery, min((silentTime-left)/4, left))
+}
+
 // sleep waits until the next poll, and returns false if the wait is cancelled.
 func (d ownerWait) sleep() bool {
 	select {
-	case <-time.After(silentEvery):
+	case <-time.After(d.pause()):
 		return true
 	case <-d.stop:
 		return false
@@ -97,13 +104,14 @@ func (g *groups) counts(of *group.Group, s *queue.Set, id queue.ID) queue.Counts
 	return c
 }
 
-// losesOwner reports whether a transient queue is about to end with this cluster node, an earlier life of it, or its connection.
+// losesOwner reports whether a transient queue is about to end with this cluster node, an earlier life of it, or its connection. That
+// includes one that has left the metadata, and not yet its group.
 func (g *groups) losesOwner(id queue.ID) bool {
 	if _, former := g.former.Load(uint64(id)); former || g.cluster == nil {
 		return former
 	}
 	q := g.env.Catalog().QueueByID(uint64(id))
-	return g.closing.Load() || q != nil && q.Exclusive && session.Ends(g.start.inboxes, q.Owner.Session)
+	return g.closing.Load() || q == nil || q.Exclusive && session.Ends(g.start.inboxes, q.Owner.Session)
 }
 
 // seemsLost reports whether a session belongs to an unreachable node, or may belong to an earlier life of its node.

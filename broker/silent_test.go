@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,5 +36,49 @@ func TestSessionsSeemLostUntilItIsKnownWhatBecameOfTheirNode(t *testing.T) {
 		g.alive.Store(&map[uint64]uint64{1: 100, 2: 200})
 		want("restarted", 100, true)
 		want("restarted", 200, false)
+	})
+}
+
+// TestAWaitForOwnersPollsLessAndLess, and still ends in time: thousands of clients may wait at once.
+func TestAWaitForOwnersPollsLessAndLess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, polls := time.Now(), 0
+		for d := (ownerWait{over: began.Add(silentTime)}); time.Now().Before(d.over); polls++ {
+			waited := time.Since(began)
+			if d.sleep(); time.Since(began) > min(waited*5/4, silentTime)+silentEvery {
+				t.Errorf("after %v the next poll is at %v", waited, time.Since(began))
+			}
+		}
+		if polls > 30 {
+			t.Errorf("%d polls", polls)
+		}
+	})
+}
+
+// TestAQueueThatItsNodeHasJustDeletedIsDoomed, although its group still has it. Another node may not know of the deletion yet, and would
+// refuse the client that declares its exclusive queue there.
+func TestAQueueThatItsNodeHasJustDeletedIsDoomed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newStage(t, 2, time.Sleep).brokers[0]
+		if status, said, err := b.CallAPI(t.Context(), http.MethodPut, "/api/queues/%2f/q", []byte(`{"durable":false}`)); status != http.StatusCreated {
+			t.Fatal(status, said, err)
+		}
+		synctest.Wait()
+		q := b.editor.Catalog().VHost("/").Queue("q")
+		g, deleted, counted := b.groups.at(q.Group), make(chan struct{}), make(chan queue.Counts, 2)
+		err := g.Ask(func(s *queue.Set) {
+			counted <- b.groups.counts(g, s, queue.ID(q.ID))
+			<-deleted
+			counted <- b.groups.counts(g, s, queue.ID(q.ID))
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := <-counted
+		err = b.removeEnded(t.Context(), q)
+		close(deleted)
+		if after := <-counted; err != nil || before.Doomed || after.Absent || !after.Doomed {
+			t.Errorf("%v; before: %+v; after: %+v", err, before, after)
+		}
 	})
 }
