@@ -21,6 +21,8 @@ const (
 	strayBytesMax = 256 << 20
 	// returnTime is how long close-ok waits for the connection's resources to be released.
 	returnTime = 15 * time.Second
+	// releaseTime is how long connection.close waits for consumers to be removed: see obstructsReconnection.
+	releaseTime = 2 * time.Second
 	// bufferedTimeout is how long close-ok first waits for parked channels that have buffered frames.
 	bufferedTimeout = 10 * time.Second
 	// alarmCheckTime is how often a session whose write has failed checks whether an alarm holds its reader.
@@ -110,13 +112,8 @@ func (w *writer) closeOk() {
 	if w.closeOkSent {
 		return
 	}
-	if w.mute {
-		w.out = w.out[:0]
-	}
-	w.closeOkSent, w.mute = true, false
-	w.sendOnChannel0(&protocol.ConnectionCloseOk{})
-	w.write()
-	w.mute = true
+	w.closeOkSent = true
+	w.sendLast(&protocol.ConnectionCloseOk{})
 	patience := w.patience()
 	if w.env.Registry.isClosed() {
 		patience = min(patience, lingerTime)
@@ -124,7 +121,18 @@ func (w *writer) closeOk() {
 	w.setCloseDeadline(patience)
 }
 
-// refuse sends connection.close. The reader then tears the session down and waits for the client's answer.
+// sendLast sends a method of the close handshake, also on a muted connection, and mutes it.
+func (w *writer) sendLast(m protocol.Method) {
+	if w.mute {
+		w.out = w.out[:0]
+	}
+	w.mute = false
+	w.sendOnChannel0(m)
+	w.write()
+	w.mute = true
+}
+
+// refuse closes the connection with connection.close. The reader then tears the session down and waits for the client's answer.
 func (w *writer) refuse(refusal *protocol.Error) {
 	if w.refused || w.torn {
 		return
@@ -136,11 +144,36 @@ func (w *writer) refuse(refusal *protocol.Error) {
 	} else {
 		w.logger.Warn().Uint16("code", refusal.Code).Str("reason", refusal.Text).Stringer("method", refusal.Method).Msg("connection refused")
 	}
-	w.sendOnChannel0(closeFor(refusal))
-	w.write()
-	w.mute = true
+	w.unsentClose = refusal
+	if refusal.Code == protocol.CodeConnectionForced && w.obstructsReconnection() {
+		w.write()
+		w.mute = true
+		time.AfterFunc(releaseTime, func() { w.box.order((*writer).sendClose) })
+	} else {
+		w.sendClose()
+	}
 	if first { // otherwise the reader already knows
 		w.interrupt()
+	}
+}
+
+// obstructsReconnection reports whether the connection has a consumer that must be gone before its client is back. An exclusive one
+// would refuse the new consumer, and that of an auto-delete queue would take the queue with it just after the client has declared it.
+func (w *writer) obstructsReconnection() bool {
+	catalog := w.env.Editor.Catalog()
+	for _, c := range w.consumers {
+		if q := catalog.QueueByID(c.queue); q != nil && !q.Exclusive && !c.gone && !c.getter && (c.exclusive || q.AutoDelete) {
+			return true
+		}
+	}
+	return false
+}
+
+// sendClose sends the connection.close that is due, if any.
+func (w *writer) sendClose() {
+	if refusal := w.unsentClose; refusal != nil && !w.closeOkSent {
+		w.unsentClose = nil
+		w.sendLast(closeFor(refusal))
 	}
 }
 
@@ -165,7 +198,7 @@ func closeFor(refusal *protocol.Error) *protocol.ConnectionClose {
 func (r *reader) finishClose(answered bool) error {
 	patience := r.patience()
 	if r.stopping.Load() { // connection.close may not be sent yet: see beginStop
-		patience = max(patience, stalledTime+time.Second)
+		patience = max(patience, stalledTime+releaseTime+time.Second)
 	}
 	r.setCloseDeadline(patience)
 	r.orderAfterPublishes(func(w *writer) { w.teardown(nil) })

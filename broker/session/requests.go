@@ -55,7 +55,7 @@ func (w *writer) consume(ch *channel, wish *consumeRequest) {
 		w.refreshRates()
 	}
 	c := w.newConsumer(o, wish.queue)
-	c.tag, c.noAck, c.prefetch, c.timeoutMs = tag, wish.NoAck, int(wish.prefetch), wish.timeoutMs
+	c.tag, c.noAck, c.exclusive, c.prefetch, c.timeoutMs = tag, wish.NoAck, wish.Exclusive, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
 	c.queueNoAck = c.noAck && !w.queueMustRetain(wish.queue, w.paces(c) || len(o.slots) > 0)
 	o.consumers[tag] = c
@@ -252,6 +252,7 @@ func (w *writer) teardown(then func()) {
 		if open--; open > 0 {
 			return
 		}
+		w.sendClose()
 		w.dropExclusive(then)
 	}
 	for _, id := range w.visited() {

@@ -189,3 +189,42 @@ func TestASecondCloseWaitsForNoAckConsumersToo(t *testing.T) {
 		}
 	})
 }
+
+// TestAClientThatIsSentAwayFindsItsConsumerGone, if that would be in its way when it reconnects at once. Others are not kept waiting,
+// and a group that does not answer delays nobody for long.
+func TestAClientThatIsSentAwayFindsItsConsumerGone(t *testing.T) {
+	const slow, stuck = releaseTime / 2, time.Hour
+	for name, c := range map[string]struct {
+		declare       protocol.QueueDeclare
+		consume       protocol.BasicConsume
+		answers, told time.Duration
+	}{
+		"an exclusive consumer":      {consume: protocol.BasicConsume{Exclusive: true}, answers: slow, told: slow},
+		"an auto-delete queue":       {declare: protocol.QueueDeclare{AutoDelete: true}, answers: slow, told: slow},
+		"the same without acks":      {declare: protocol.QueueDeclare{AutoDelete: true}, consume: protocol.BasicConsume{NoAck: true}, answers: slow, told: slow},
+		"a group that is stuck":      {declare: protocol.QueueDeclare{AutoDelete: true}, answers: stuck, told: releaseTime},
+		"a consumer in nobody's way": {answers: slow},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0)
+				c.declare.Queue, c.declare.Durable, c.consume.Queue = "q", true, "q"
+				p.send(1, &c.declare, &c.consume)
+				want[*protocol.QueueDeclareOk](p)
+				want[*protocol.BasicConsumeOk](p)
+				n.hold()
+				defer n.lift()
+				defer time.AfterFunc(c.answers, n.lift).Stop()
+				began := time.Now()
+				n.env.Registry.CloseAll(protocol.Errorf(protocol.CodeConnectionForced, "drained"))
+				if m := want[*protocol.ConnectionClose](p); m.ReplyCode != protocol.CodeConnectionForced || time.Since(began) != c.told {
+					t.Errorf("closed with %d after %v, want 320 after %v", m.ReplyCode, time.Since(began), c.told)
+				}
+				p.send(0, &protocol.ConnectionCloseOk{})
+				n.lift()
+				p.wantEnd()
+			})
+		})
+	}
+}

@@ -45,6 +45,7 @@ type writer struct {
 	opener        *sealing.Opener    // nil until a sealed record is read
 	behindCommits func()             // the delayed teardown: see awaitCommits
 	stop          stop
+	unsentClose   *protocol.Error // why the connection is closed, until connection.close is sent
 	blocking      blocking
 	answersDue    int // total weight of the queued reply slots
 
@@ -56,7 +57,7 @@ type writer struct {
 	heartbeat   time.Duration // 0: none, or not yet
 	wrote       time.Time
 	broken      bool // a write to the socket has failed
-	refused     bool // connection.close was sent
+	refused     bool // connection.close was sent, or is due
 	closeOkSent bool // connection.close-ok was sent
 	mute        bool // nothing more is written
 	torn        bool

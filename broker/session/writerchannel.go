@@ -56,6 +56,7 @@ type consumer struct {
 	noAck      bool
 	skipped    bool // noAck, and deliveries that its queue retains were not sent, because the connection is ending
 	queueNoAck bool // the queue does not retain its deliveries: noAck, without queue.Attach.Automatic
+	exclusive  bool
 	getter     bool
 	letters    bool // its queue has a dead-letter exchange
 	keyed      bool // its queue deduplicates by key
