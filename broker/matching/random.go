@@ -43,19 +43,31 @@ func (x *random) Match(m *Message, visit func(*Target)) {
 		}
 		return
 	}
-	if !x.local {
-		visit(x.all.at(rand.IntN(x.all.count)).Target)
-		return
+	if t := x.pick(); t != nil {
+		visit(t)
 	}
-	var here []*Target
+}
+
+// pickTries is how often pick tries its luck before it looks at all bindings.
+const pickTries = 32
+
+// pick returns a target that counts, each with the same chance, or nil.
+func (x *random) pick() (picked *Target) {
+	for range min(pickTries, x.all.count) {
+		if t := x.all.at(rand.IntN(x.all.count)).Target; t.Local || !x.local {
+			return t
+		}
+	}
+	seen := 0
 	x.all.each(func(t *Target) {
-		if t.Local {
-			here = append(here, t)
+		if !t.Local {
+			return
+		}
+		if seen++; rand.IntN(seen) == 0 {
+			picked = t
 		}
 	})
-	if len(here) > 0 {
-		visit(here[rand.IntN(len(here))])
-	}
+	return picked
 }
 
 // draw returns the target that a seed selects, or nil. The binding with the highest lot wins, so their order, which differs from node to
