@@ -11,7 +11,7 @@ type extras struct {
 	returned    runs.Returns // requeued messages
 	stream      runs.Stream
 	waiting     runs.Wheel // delayed until due
-	keyring     keyring    // for deduplication
+	keys        runs.Keys  // for deduplication
 	producers   producers
 	letters     letters // received from other queues' outboxes
 	outbox      runs.Ledger[departure]

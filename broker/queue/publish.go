@@ -172,7 +172,7 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 	case h.Flags&message.FlagDedup != 0 && q.config.Dedup:
 		r.Flags |= runs.Dedup
 		q.ownExtras()
-		q.keyring.hold(string(h.Dedup), r.Place())
+		q.keys.Hold(h.Dedup, r.Place())
 	}
 	r.Size = q.size(h)
 	r.Priority = q.lane(h)

@@ -1,8 +1,6 @@
 package queue
 
 import (
-	"slices"
-
 	"github.com/warrenmq/warren/store/format"
 
 	"github.com/warrenmq/warren/broker/message"
@@ -23,7 +21,7 @@ func (s *Set) relay(q *queue, h *message.Head, r runs.Run) {
 		if h.Flags&message.FlagDelayOnly != 0 && s.format >= format.V3 {
 			delay = 0
 		}
-		if h.Flags&message.FlagDedup != 0 && !s.admitKey(q, string(h.Dedup), delay) {
+		if h.Flags&message.FlagDedup != 0 && !s.admitKey(q, h.Dedup, delay) {
 			q.stats.Dropped += uint64(r.Count)
 			return
 		}
@@ -85,35 +83,11 @@ func (q *queue) retryDelay(r *runs.Run, cause Cause, at format.Version) int64 {
 	return delay
 }
 
-// keyring is the deduplication keys of a queue or relay. A queue knows a key while it holds a message with that key. A relay caches keys,
-// limited by size or time.
-type keyring struct {
-	keys   map[string]dedupEntry
-	places map[runs.Place]string // of messages that hold their key
-	order  []string              // keys by age, for eviction
-	stale  map[string]int        // how many of a key's first places in order are out of date, because it was admitted again
-}
-
-// dedupEntry is the state of a key: how many messages hold it, and until when it is cached beyond that (0: not cached).
-type dedupEntry struct {
-	holders int
-	until   int64
-}
-
 // forEver is a time that is never reached.
 const forEver = 1 << 62
 
 // admitKey reports whether a key is new to a relay, and if so caches it for ttl milliseconds; 0: the configured time.
-func (s *Set) admitKey(q *queue, key string, ttl int64) bool {
-	q.ownExtras()
-	q.keyring.forget(s.now)
-	if m, known := q.keyring.keys[key]; known {
-		if m.until > s.now {
-			return false
-		}
-		q.keyring.outdate(key)
-	}
-	q.keyring.remember(key, q.config.DedupSize)
+func (s *Set) admitKey(q *queue, key []byte, ttl int64) bool {
 	until := int64(forEver)
 	switch {
 	case ttl > 0:
@@ -121,100 +95,18 @@ func (s *Set) admitKey(q *queue, key string, ttl int64) bool {
 	case q.config.DedupTTLMs != None:
 		until = s.now + q.config.DedupTTLMs
 	}
-	q.keyring.keys[key] = dedupEntry{until: until}
-	return true
-}
-
-// forget drops expired keys, starting with the oldest, up to the first that has not expired.
-func (e *keyring) forget(now int64) {
-	for len(e.order) > 0 && (e.stale[e.order[0]] > 0 || e.keys[e.order[0]].until <= now) {
-		e.dropOldest()
-	}
-}
-
-func (e *keyring) dropOldest() {
-	if key := e.order[0]; !e.takeStale(key) {
-		delete(e.keys, key)
-	}
-	e.order = e.order[1:]
-}
-
-// outdate forgets a key without searching the order for it. The order is pruned once half of it is out of date.
-func (e *keyring) outdate(key string) {
-	if e.stale == nil {
-		e.stale = map[string]int{}
-	}
-	delete(e.keys, key)
-	if e.stale[key]++; len(e.order) > 2*len(e.keys) {
-		e.prune()
-	}
-}
-
-// prune removes the places that are out of date from the order.
-func (e *keyring) prune() {
-	if len(e.stale) > 0 {
-		e.order, e.stale = slices.DeleteFunc(e.order, e.takeStale), nil
-	}
-}
-
-// takeStale reports whether the first place of a key in the order is out of date, and if so counts it as removed.
-func (e *keyring) takeStale(key string) bool {
-	n := e.stale[key]
-	if n > 1 {
-		e.stale[key]--
-	} else {
-		delete(e.stale, key)
-	}
-	return n > 0
-}
-
-// remember appends a new key to the order, and evicts the oldest keys to make room for it within size.
-func (e *keyring) remember(key string, size int64) {
-	if e.keys == nil {
-		e.keys = map[string]dedupEntry{}
-	}
-	for size > 0 && int64(len(e.keys)) >= size && len(e.order) > 0 {
-		e.dropOldest()
-	}
-	e.order = append(e.order, key)
+	q.ownExtras()
+	return q.keys.Cache(key, s.now, until, q.config.DedupSize)
 }
 
 // duplicate reports whether the queue holds a message with this key already.
 func (q *queue) duplicate(h *message.Head) bool {
-	return q.config.Dedup && q.config.Type != Relay && h.Flags&message.FlagDedup != 0 && q.keyring.keys[string(h.Dedup)].holders > 0
-}
-
-// hold records that the message at a place holds a key.
-func (e *keyring) hold(key string, at runs.Place) {
-	if e.keys == nil {
-		e.keys = map[string]dedupEntry{}
-	}
-	if e.places == nil {
-		e.places = map[runs.Place]string{}
-	}
-	m := e.keys[key]
-	m.holders++
-	e.keys[key] = m
-	e.places[at] = key
+	return q.config.Dedup && q.config.Type != Relay && h.Flags&message.FlagDedup != 0 && q.keys.Has(h.Dedup)
 }
 
 // releaseDedupKeys releases the keys of messages that have left the queue.
 func (q *queue) releaseDedupKeys(r *runs.Run) {
-	if r.Flags&runs.Dedup == 0 {
-		return
-	}
-	for i := range r.Count {
-		at := runs.Place{Index: r.Index, Offset: r.Offset + i*r.Stride}
-		key, held := q.keyring.places[at]
-		if !held {
-			continue
-		}
-		delete(q.keyring.places, at)
-		m := q.keyring.keys[key]
-		if m.holders--; m.holders > 0 {
-			q.keyring.keys[key] = m
-		} else {
-			delete(q.keyring.keys, key)
-		}
+	if r.Flags&runs.Dedup != 0 {
+		q.keys.Release(r)
 	}
 }

@@ -137,7 +137,7 @@ func (s *Set) remove(q *queue, why Outcome) {
 	}
 	delete(s.jobs, q.id)
 	q.ownExtras()
-	q.deleted, q.keyring, q.producers, q.letters = true, keyring{}, nil, nil
+	q.deleted, q.keys, q.producers, q.letters = true, runs.Keys{}, nil, nil
 	s.alarms.remove(q)
 	if q.outbox.Len() == 0 {
 		delete(s.queues, q.id)

@@ -177,7 +177,7 @@ func (s *Set) codeQueue(w *codec.Codec, q *queue) {
 	q.stream.Code(w)
 	codec.Bool(w, &q.scanning)
 	q.waiting.Code(w)
-	q.keyring.code(w)
+	q.keys.Code(w, q.config.Type == Relay)
 	q.producers.code(w, s.format)
 	q.letters.code(w)
 	codec.Int64(w, &q.overdue)
@@ -226,20 +226,6 @@ func (d *departure) codeMove(w *codec.Codec) {
 	if m.Target.code(w); w.Reading {
 		d.move = &move{m.job, m.Target}
 	}
-}
-
-func (e *keyring) code(w *codec.Codec) {
-	e.prune()
-	codec.Map(w, &e.keys, cmp.Compare, func(key *string, m *dedupEntry) {
-		codec.String(w, key)
-		codec.Int32(w, &m.holders)
-		codec.Int64(w, &m.until)
-	})
-	codec.Map(w, &e.places, runs.Place.Compare, func(at *runs.Place, key *string) {
-		at.Code(w)
-		codec.String(w, key)
-	})
-	codec.List(w, &e.order, func(key *string) { codec.String(w, key) })
 }
 
 func (p *producers) code(w *codec.Codec, at format.Version) {
