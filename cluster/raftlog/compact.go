@@ -83,7 +83,8 @@ func (a *applier) compacting() bool { return a.writing || a.packing || a.install
 // snapshotIsCurrent reports whether the newest snapshot covers all applied entries.
 func (a *applier) snapshotIsCurrent() bool { return a.head != nil && a.head.Index == a.index }
 
-func (a *applier) muchHasDied() bool { return a.segments.Dead() >= a.deadLeft+a.slack() }
+// muchHasDied reports whether the group holds too many dead bytes, and more than the snapshot would take that frees them.
+func (a *applier) muchHasDied() bool { return a.segments.Dead() >= a.deadLeft+max(a.slack(), a.state) }
 
 func (a *applier) cheapDue() bool {
 	size := a.state + segmentSize*int64(a.segments.Len())

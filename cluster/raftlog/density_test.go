@@ -53,11 +53,18 @@ type burstLog struct {
 	log      oplog.Log
 	messages []oplog.Span // without a length once they are dead
 	applied  chan struct{}
+	state    []byte // of its snapshots
+	written  int    // by all of them
 }
 
-func (*burstLog) Lead(bool)                {}
-func (*burstLog) Snapshot(io.Writer) error { return nil }
-func (*burstLog) Restore(io.Reader) error  { return errors.ErrUnsupported }
+func (*burstLog) Lead(bool)               {}
+func (*burstLog) Restore(io.Reader) error { return errors.ErrUnsupported }
+
+func (m *burstLog) Snapshot(w io.Writer) error {
+	n, err := w.Write(m.state)
+	m.written += n
+	return err
+}
 
 func (m *burstLog) Apply(list []oplog.Entry) {
 	for _, e := range list {

@@ -90,3 +90,27 @@ func TestPackingWaitsOnlyWhileABacklogDrains(t *testing.T) {
 		})
 	}
 }
+
+// TestALargeStateIsNotWrittenToFreeLess than it takes, and the space is freed nevertheless.
+func TestALargeStateIsNotWrittenToFreeLess(t *testing.T) {
+	const state, bursts = 4 << 20, 100
+	d := &draining{t: t, node: start(t, vfs.NewMem(), Options{GarbageBytes: 1 << 20})}
+	t.Cleanup(d.node.stop)
+	d.burstLog = d.node.backlog(t, 0)
+	on(t, d.log, func() { d.state = make([]byte, state) })
+	for range bursts {
+		d.publish(t, 1)
+		on(t, d.log, func() {
+			d.log.Account(d.messages[0].Index, -burstMessages*messageBytes)
+			d.messages = nil
+		})
+		if bytes, _ := d.sizes(); bytes > state+2<<20 {
+			t.Fatalf("the log has %d bytes, and no live ones", bytes)
+		}
+	}
+	on(t, d.log, func() {
+		if passed := bursts * burstMessages * messageBytes; d.written > passed+state {
+			t.Errorf("%d bytes of snapshots for %d bytes of messages", d.written, passed)
+		}
+	})
+}
