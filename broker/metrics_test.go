@@ -287,6 +287,23 @@ func TestEachObject(t *testing.T) {
 	equal(1, "rabbitmq_identity_info", "rabbitmq_endpoint=per-object")
 }
 
+// TestListingExchangesAddsNoMetrics: only those that were published to have any.
+func TestListingExchangesAddsNoMetrics(t *testing.T) {
+	b, address := metered(t)
+	traffic(t, b)
+	settled(t, address+"/metrics", "rabbitmq_global_messages_acknowledged_total", 3)
+	series := func() int {
+		return len(read(t, address+"/metrics/per-object")["rabbitmq_exchange_messages_published_total"].GetMetric())
+	}
+	before := series()
+	if status, _, body := b.CallAPI(t.Context(), http.MethodGet, "/api/exchanges", nil); status != http.StatusOK {
+		t.Fatalf("%d: %s", status, body)
+	}
+	if after := series(); after != before {
+		t.Errorf("%d exchanges have metrics, and %d before they were listed", after, before)
+	}
+}
+
 // TestDetailed: only the families, vhosts and queues that are asked for.
 func TestDetailed(t *testing.T) {
 	b, address := metered(t)

@@ -26,7 +26,8 @@ const samplesMax = 400_000
 
 // Table holds the time series of many objects of one kind. It is safe for concurrent use.
 type Table[K comparable] struct {
-	long bool // keep a day
+	long     bool // keep a day
+	fromZero bool // see NewCounterTable
 
 	mu     sync.Mutex // guards what follows
 	series map[K]*series
@@ -38,6 +39,13 @@ type Table[K comparable] struct {
 // NewTable makes a table. A long one keeps a day of history, others ten minutes.
 func NewTable[K comparable](long bool) *Table[K] {
 	return &Table[K]{long: long, series: map[K]*series{}}
+}
+
+// NewCounterTable makes a table for counters that are sampled from their first use on. A new one was 0 in the round before, so it has a rate at once.
+func NewCounterTable[K comparable](long bool) *Table[K] {
+	t := NewTable[K](long)
+	t.fromZero = true
+	return t
 }
 
 // series holds the samples of one object, oldest first. A stretch without change is two samples: its first and its last.
@@ -58,6 +66,7 @@ func (t *Table[K]) Sample(nowMs int64, each func(record func(key K, values []int
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.round++
+	before := t.nowMs
 	t.nowMs = nowMs
 	keep := max(samplesMax/max(len(t.series), 1), 2)
 	each(func(key K, values []int64) {
@@ -65,6 +74,9 @@ func (t *Table[K]) Sample(nowMs int64, each func(record func(key K, values []int
 		if s == nil {
 			s = &series{}
 			t.series[key] = s
+			if t.fromZero && t.round > 1 {
+				s.rows = []row{{before, make([]int64, len(values))}}
+			}
 		}
 		s.round = t.round
 		t.push(s, values)

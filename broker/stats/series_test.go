@@ -16,6 +16,15 @@ func (c *clock) tick(value int64) {
 	c.Sample(c.now, func(record func(string, []int64)) { record("x", []int64{value, -value}) })
 }
 
+func TestANewCounterHasARateAtOnce(t *testing.T) {
+	c := &clock{Table: NewCounterTable[string](false), now: intervalMs}
+	c.Sample(c.now, func(func(string, []int64)) {})
+	c.tick(50)
+	if rate := c.View("x").Rate(0); rate != 10 {
+		t.Errorf("rate %v, want 10", rate)
+	}
+}
+
 func TestRates(t *testing.T) {
 	c := &clock{Table: NewTable[string](false)}
 	if v := c.View("x"); !v.Empty() || v.Rate(0) != 0 {

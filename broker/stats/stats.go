@@ -91,18 +91,35 @@ func NewBoard() *Board {
 	return &Board{vhosts: map[string]*Shared{}, exchanges: map[[2]string]*Shared{}}
 }
 
-// VHost returns the counts of a vhost.
+// VHost returns the counters of a vhost, to add to.
 func (b *Board) VHost(name string) *Shared {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return entry(b.vhosts, name)
 }
 
-// Exchange returns the counts of an exchange.
+// Exchange returns the counters of an exchange, to add to.
 func (b *Board) Exchange(vhost, name string) *Shared {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return entry(b.exchanges, [2]string{vhost, name})
+}
+
+// VHostCounts reads the counters of a vhost. Unlike VHost it makes none, which would be sampled from then on.
+func (b *Board) VHostCounts(name string) Counts { return load(b, b.vhosts, name) }
+
+// ExchangeCounts is VHostCounts for an exchange.
+func (b *Board) ExchangeCounts(vhost, name string) Counts {
+	return load(b, b.exchanges, [2]string{vhost, name})
+}
+
+func load[K comparable](b *Board, m map[K]*Shared, key K) Counts {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if s := m[key]; s != nil {
+		return s.Load()
+	}
+	return Counts{}
 }
 
 func entry[K comparable](m map[K]*Shared, key K) *Shared {

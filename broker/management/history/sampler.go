@@ -73,8 +73,8 @@ const thisNode = ""
 // New creates a sampler, which calls before at the start of each round.
 func New(self *cluster.Self, before func(context.Context)) *Sampler {
 	s := &Sampler{
-		self: self, before: before, total: stats.NewTable[string](true), vhostCounts: stats.NewTable[string](true),
-		vhostLengths: stats.NewTable[string](true), exchanges: stats.NewTable[[2]string](false),
+		self: self, before: before, total: stats.NewTable[string](true), vhostCounts: stats.NewCounterTable[string](true),
+		vhostLengths: stats.NewTable[string](true), exchanges: stats.NewCounterTable[[2]string](false),
 		queues: stats.NewTable[uint64](false), connections: stats.NewTable[uint64](false),
 		channels: stats.NewTable[channelKey](false), node: stats.NewTable[string](true),
 		confirms: stats.NewTable[string](true),

@@ -70,7 +70,7 @@ func (s *Sampler) shareHere(_ context.Context, asked shareAsked) (Share, error) 
 	if !asked.Monitors {
 		o.Messages = api.Object{}
 		for _, name := range asked.VHosts {
-			o.Messages = cluster.Sum(o.Messages, messageStats(s.self.Registry.Board.VHost(name).Load(), s.vhostCounts.View(name), a))
+			o.Messages = cluster.Sum(o.Messages, messageStats(s.self.Registry.Board.VHostCounts(name), s.vhostCounts.View(name), a))
 			if v := s.vhostLengths.View(name); !v.Empty() {
 				lengths := api.Object{}
 				addSampled(lengths, lengthNames, v, a.lengths, 0)
@@ -153,7 +153,7 @@ func (s *Sampler) vhost(name string, octets map[string]stats.Counts, ages Ages) 
 	if lengths := s.vhostLengths.View(name); !lengths.Empty() || s.hasQueues(name) { // unused queues have no samples
 		addSampled(o, lengthNames, lengths, ages.lengths, 0)
 	}
-	counts, v := s.self.Registry.Board.VHost(name).Load(), s.vhostCounts.View(name)
+	counts, v := s.self.Registry.Board.VHostCounts(name), s.vhostCounts.View(name)
 	traffic := counts
 	traffic.Add(octets[name])
 	if traffic[stats.OctetsIn] > 0 {
@@ -173,7 +173,7 @@ func (s *Sampler) hasQueues(vhost string) bool {
 
 // exchange returns this node's statistics for an exchange.
 func (s *Sampler) exchange(name [2]string, a Ages) api.Object {
-	c := s.self.Registry.Board.Exchange(name[0], name[1]).Load()
+	c := s.self.Registry.Board.ExchangeCounts(name[0], name[1])
 	if c == (stats.Counts{}) {
 		return api.Object{}
 	}
