@@ -149,33 +149,43 @@ func (c *Counts) Add(more Counts) {
 	}
 }
 
-// Exchanges visits the counts of all exchanges.
-func (b *Board) Exchanges(visit func(vhost, name string, c Counts)) {
+// copyOf returns a copy of one of the maps. Going through a large one under the lock would hold up logins and publishers.
+func copyOf[K comparable](b *Board, m map[K]*Shared) map[K]*Shared {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for key, s := range b.exchanges {
+	return maps.Clone(m)
+}
+
+// Exchanges visits the counts of all exchanges.
+func (b *Board) Exchanges(visit func(vhost, name string, c Counts)) {
+	for key, s := range copyOf(b, b.exchanges) {
 		visit(key[0], key[1], s.Load())
 	}
 }
 
 // VHosts visits the counts of all vhosts.
 func (b *Board) VHosts(visit func(name string, c Counts)) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for name, s := range b.vhosts {
+	for name, s := range copyOf(b, b.vhosts) {
 		visit(name, s.Load())
 	}
 }
 
 // Prune drops the counters of deleted vhosts and exchanges. exists is asked about a vhost with isVHost set and an empty exchange name.
 func (b *Board) Prune(exists func(vhost, exchange string, isVHost bool) bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for name, s := range b.vhosts {
-		if !exists(name, "", true) {
-			b.gone.Add(s.Load())
-			delete(b.vhosts, name)
+	prune(b, b.vhosts, func(name string) bool { return exists(name, "", true) }, b.gone.Add)
+	prune(b, b.exchanges, func(key [2]string) bool { return exists(key[0], key[1], false) }, func(Counts) {})
+}
+
+func prune[K comparable](b *Board, m map[K]*Shared, exists func(K) bool, dropped func(Counts)) {
+	for key := range copyOf(b, m) {
+		if exists(key) {
+			continue
 		}
+		b.mu.Lock()
+		if s := m[key]; s != nil && !exists(key) { // it may have been made again
+			dropped(s.Load())
+			delete(m, key)
+		}
+		b.mu.Unlock()
 	}
-	maps.DeleteFunc(b.exchanges, func(key [2]string, _ *Shared) bool { return !exists(key[0], key[1], false) })
 }

@@ -174,9 +174,8 @@ func octetsByVHost(traffic []session.Traffic) map[string]stats.Counts {
 
 // prune drops the counters of deleted vhosts and exchanges.
 func (s *Sampler) prune() {
-	c := s.self.Editor.Catalog()
 	s.self.Registry.Board.Prune(func(vhost, exchange string, isVHost bool) bool {
-		v := c.VHost(vhost)
+		v := s.self.Editor.Catalog().VHost(vhost)
 		return v != nil && (isVHost || v.Exchange(exchange) != nil)
 	})
 }
