@@ -69,6 +69,10 @@ func (k *Keys) writeText(c *codec.Codec, i int) {
 
 func readText(c *codec.Codec) []byte { return c.Take(codec.Count(c, 0)) }
 
+func (k *Keys) isAt(i int, text []byte) bool {
+	return i < len(k.list) && bytes.Equal(k.textOf(i), text)
+}
+
 func (k *Keys) readKeys(c *codec.Codec, cache bool) {
 	for n := codec.Count(c, 0); n > 0 && !c.Bad; n-- {
 		text, holders, until := readText(c), 0, int64(0)
@@ -82,11 +86,15 @@ func (k *Keys) readKeys(c *codec.Codec, cache bool) {
 }
 
 func (k *Keys) readHolders(c *codec.Codec) {
-	held := make([]int32, len(k.list))
+	held, i := make([]int32, len(k.list)), -1
 	for n := codec.Count(c, 0); n > 0 && !c.Bad; n-- {
 		var at Place
 		at.Code(c)
-		i := k.find(readText(c))
+		if text := readText(c); k.isAt(i+1, text) { // as a rule, in a set that is not sorted
+			i++
+		} else {
+			i = k.find(text)
+		}
 		if c.Require(i != removed && held[i] < k.list[i].holders); !c.Bad {
 			held[i]++
 			k.addHolder(at, i)
@@ -99,7 +107,7 @@ func (k *Keys) readAges(c *codec.Codec) {
 	inOrder := true
 	for next, n := 0, codec.Count(c, 0); next < n && !c.Bad; next++ {
 		text := readText(c)
-		if inOrder = inOrder && next < len(k.list) && bytes.Equal(k.textOf(next), text); inOrder {
+		if inOrder = inOrder && k.isAt(next, text); inOrder {
 			continue
 		}
 		i := k.find(text)
