@@ -8,6 +8,7 @@ package history
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/warrenmq/warren/broker/limits"
@@ -36,6 +37,7 @@ type Sampler struct {
 
 	vhostLengths *stats.Table[string]
 	confirms     *stats.Table[string] // histogram of confirm latency
+	pruned       atomic.Int64         // revision of the metadata at the last prune
 
 	askShare     *cluster.Question[shareAsked, Share]
 	askVHosts    *cluster.Question[namesAsked, []api.Object]
@@ -174,6 +176,9 @@ func octetsByVHost(traffic []session.Traffic) map[string]stats.Counts {
 
 // prune drops the counters of deleted vhosts and exchanges.
 func (s *Sampler) prune() {
+	if revision := s.self.Editor.Catalog().Revision; s.pruned.Swap(revision) == revision {
+		return
+	}
 	s.self.Registry.Board.Prune(func(vhost, exchange string, isVHost bool) bool {
 		v := s.self.Editor.Catalog().VHost(vhost)
 		return v != nil && (isVHost || v.Exchange(exchange) != nil)
