@@ -131,7 +131,9 @@ func TestANodeWaitsForEtcd(t *testing.T) {
 
 // TestTheDoctorSeesThatEtcdIsFull, and before that it soon will be.
 func TestTheDoctorSeesThatEtcdIsFull(t *testing.T) {
-	url := usualEtcdAt(t, freePorts(t, 2), func(c *embed.Config) { c.QuotaBackendBytes = 16 << 20 })
+	url := usualEtcdAt(t, freePorts(t, 2), func(c *embed.Config) {
+		c.QuotaBackendBytes, c.BackendBatchLimit = 16<<20, 1 // the database grows with each change, not in leaps
+	})
 	dir := t.TempDir()
 	data := filepath.Join(dir, "n1")
 	run(t, dir, "--node-name", "n1", "--data-dir", data, "--metrics-listen", "", "--cluster-insecure", "--cluster-listen", "127.0.0.1:0", "--etcd-endpoints", url)
@@ -145,19 +147,31 @@ func TestTheDoctorSeesThatEtcdIsFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	said := doctor()
-	if strings.Contains(said, "its database") {
-		t.Error(said)
-	}
-	warned := false
-	for err == nil { // of another program
-		_, err = client.Put(t.Context(), "other", strings.Repeat("x", 1<<20))
-		if said = doctor(); err == nil && strings.Contains(said, "MiB of the 16 that it may have") {
-			warned = true
+	fill := func(size int64) { // as another program would, up to that size or until etcd refuses
+		for {
+			status, err := client.Status(t.Context(), url)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if status.DbSize >= size {
+				return
+			}
+			if _, err := client.Put(t.Context(), "other", strings.Repeat("x", 128<<10)); err != nil {
+				return
+			}
 		}
 	}
-	if !warned || !strings.Contains(said, "its database is full, and takes no changes") {
-		t.Errorf("warned before: %v; at the end: %s", warned, said)
+	if fill(10 << 20); strings.Contains(doctor(), "its database") {
+		t.Error("the doctor warns at two thirds")
+	}
+	for _, step := range []struct {
+		size int64
+		want string
+	}{{13 << 20, "MiB of the 16 that it may have"}, {32 << 20, "its database is full, and takes no changes"}} {
+		fill(step.size)
+		if said := doctor(); !strings.Contains(said, step.want) {
+			t.Errorf("no %q in: %s", step.want, said)
+		}
 	}
 }
 
