@@ -1,13 +1,14 @@
 package ctl
 
 import (
+	"net/http"
 	"regexp"
 	"strings"
 )
 
 var evalCommands = []*command{
 	{name: "eval", group: operationsGroup, args: "<expression>", most: -1, run: eval,
-		help: "Answers three Erlang expressions: node(), ssl:clear_pem_cache(), and Puppet's check of a password"},
+		help: "Answers four Erlang expressions: node(), ssl:clear_pem_cache(), rabbit_nodes:reached_target_cluster_size(), and Puppet's check of a password"},
 }
 
 const erlangBinary = `\s*list_to_binary\("((?:[^"\\]|\\.)*)"\)\s*`
@@ -33,6 +34,9 @@ func evaluate(c *call) (output, error) {
 		_, err := c.node()
 		return say("ok"), err
 	}
+	if expression == "rabbit_nodes:reached_target_cluster_size()." {
+		return reachedTarget(c)
+	}
 	given := passwordCheck.FindStringSubmatch(expression)
 	if given == nil {
 		return output{}, fail(exitUnavailable, "Warren has no 'eval': there is no Erlang in it")
@@ -43,4 +47,16 @@ func evaluate(c *call) (output, error) {
 		return say(`{refused,<<%s>>,"user '~ts' - invalid credentials",[<<%[1]s>>]}`, term(user)), err
 	}
 	return say("{ok,{user,<<%s>>}}", term(user)), nil
+}
+
+// reachedTarget answers the startup probe of RabbitMQ's cluster operator for Kubernetes, which compares the output with "true".
+func reachedTarget(c *call) (output, error) {
+	if _, err := c.node(); err != nil {
+		return output{}, err
+	}
+	err := c.client.get(api("health", "checks", "reached-target-cluster-size"), nil)
+	if status(err) == http.StatusServiceUnavailable {
+		return say("false"), nil
+	}
+	return say("true"), err
 }
