@@ -109,7 +109,8 @@ type listener struct {
 // purposes are RabbitMQ's descriptions of the protocols.
 var purposes = map[string]string{
 	"amqp": "AMQP 0-9-1", "amqp/ssl": "AMQP 0-9-1 over TLS", "http": "HTTP API", "https": "HTTP API over TLS (HTTPS)",
-	"http/prometheus": "Prometheus exporter API over HTTP", "clustering": "inter-node and CLI tool communication",
+	"http/prometheus": "Prometheus exporter API over HTTP", "https/prometheus": "Prometheus exporter API over TLS (HTTPS)",
+	"clustering": "inter-node and CLI tool communication",
 }
 
 // iface is the address as RabbitMQ's tools show it: all interfaces are [::].
