@@ -24,17 +24,7 @@ func (q *queueRow) messages() float64 { return float64(q.info.Messages()) }
 
 func (q *queueRow) bytes() float64 { return float64(q.info.MessageBytes()) }
 
-// capacity is the fraction of the consumers that can accept a message. It is 1 if some can and no message is waiting.
-func (q *queueRow) capacity() float64 {
-	switch i := &q.info; {
-	case i.Open == 0:
-		return 0
-	case i.Ready == 0:
-		return 1
-	default:
-		return float64(i.Open) / float64(i.Consumers)
-	}
-}
+func (q *queueRow) capacity() float64 { return q.info.Capacity() }
 
 // overTypes adds up a counter over all queue types, including deleted queues.
 func overTypes(k stats.Kind) func(*nodeView) float64 {

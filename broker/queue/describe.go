@@ -21,6 +21,17 @@ func (i *Info) MessageBytes() int64 {
 	return i.ReadyBytes + i.UnackedBytes
 }
 
+// Capacity is the fraction of the consumers that can accept a message. It is 1 if some can and no message is waiting.
+func (i *Info) Capacity() float64 {
+	switch {
+	case i.Open == 0:
+		return 0
+	case i.Ready == 0:
+		return 1
+	}
+	return float64(i.Open) / float64(i.Consumers)
+}
+
 // MemoryBytes estimates the memory that a queue uses. Bodies are not included: they are in the log and its cache.
 func (i *Info) MemoryBytes() uint64 {
 	const empty, consumer, unacked = 1 << 10, 512, 16

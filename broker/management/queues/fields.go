@@ -82,16 +82,7 @@ func allMessages(_ *topology.Queue, i *queue.Info) any { return i.Messages() }
 
 func allBytes(_ *topology.Queue, i *queue.Info) any { return i.MessageBytes() }
 
-// capacity is the fraction of the consumers that can accept a message.
-func capacity(_ *topology.Queue, i *queue.Info) any {
-	switch {
-	case i.Consumers == 0:
-		return share(0)
-	case i.Open > 0 && i.Ready == 0:
-		return share(1)
-	}
-	return share(float64(i.Open) / float64(i.Consumers))
-}
+func capacity(_ *topology.Queue, i *queue.Info) any { return share(i.Capacity()) }
 
 func ifDurable(of counter) counter {
 	return func(q *topology.Queue, i *queue.Info) any {

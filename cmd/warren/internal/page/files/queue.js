@@ -50,7 +50,7 @@ const about = (q, at) => [
   ['Virtual host', link(['vhosts', q.vhost])], ['Ready', count(q.messages_ready)], ['Unacked', count(q.messages_unacknowledged)], ['Total', count(q.messages)],
   ['In the bodies', q.message_bytes !== undefined && bytes(q.message_bytes)], ['Memory', bytes(q.memory)],
   ['Oldest message', q.head_message_timestamp && timestamp(q.head_message_timestamp)], ['Idle since', q.idle_since && time(Date.parse(q.idle_since))],
-  ['Consumers get what they can take', q.consumers > 0 && typeof q.consumer_utilisation === 'number' && `${Math.round(q.consumer_utilisation * 100)} % of the time`],
+  ['Consumer capacity', q.consumers > 0 && typeof q.consumer_utilisation === 'number' && `${Math.round(q.consumer_utilisation * 100)} %`],
   ['Node', may(at.user, 'monitoring') ? link(['nodes', q.leader ?? q.node]) : q.leader ?? q.node], ['On the nodes', q.members?.length > 1 && q.members.map((/** @type {string} */ n) => tag(n, undefined, q.online?.includes(n) ? '' : 'warn'))],
   ['Policy', q.policy && link(['policies', q.vhost, q.policy])], ['Operator policy', q.operator_policy && link(['operator-policies', q.vhost, q.operator_policy])],
   ['In force by policies', pairs(q.effective_policy_definition)], ['Arguments', pairs(q.arguments)],
