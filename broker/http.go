@@ -25,7 +25,7 @@ func (b *Broker) makeHTTP() {
 		Broker: cluster.Broker{
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
 			Nodes: b.nodes(), Groups: b.groups.listLed, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,
-			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.redeclare, Listeners: b.Listeners, Limits: b.limits,
+			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.redeclare, Listeners: b.shownListeners, Limits: b.limits,
 			MessageMax: func() uint64 { return b.env.Load().MaxMessageSize }, FrameMax: func() uint32 { return b.env.Load().FrameMax },
 			Stalled: c.Stalled, Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{

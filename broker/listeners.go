@@ -123,6 +123,15 @@ func (b *Broker) Listeners() (list []Listener) {
 	return list
 }
 
+// shownListeners returns the listeners that the HTTP API shows: also the one for other nodes, which is not the broker's own.
+func (b *Broker) shownListeners() []Listener {
+	list := b.Listeners()
+	if c := b.config.Cluster; c != nil && c.Nodes.Addr != nil {
+		list = append(list, Listener{Protocol: "clustering", Addr: c.Nodes.Addr})
+	}
+	return list
+}
+
 // sockets returns all of the broker's listeners.
 func (b *Broker) sockets() []*listen.Listener {
 	return slices.Concat(b.listeners, b.httpListeners, b.metricsListeners)

@@ -54,13 +54,30 @@ func TestOperatingACluster(t *testing.T) {
 		name string
 		run  func(*testing.T, *trio)
 	}{
-		{"lists", seeLists}, {"connections", closeFromAfar}, {"alarms", shareAlarms}, {"status", seeStatus}, {"limits", shareLimits}, {"sizes", placeBySize},
+		{"lists", seeLists}, {"connections", closeFromAfar}, {"alarms", shareAlarms}, {"status", seeStatus}, {"listeners", seeListeners},
+		{"limits", shareLimits}, {"sizes", placeBySize},
 		{"outage", loseTwo}, {"drain", drainAndRevive}, {"forget", forgetOne},
 	} {
 		t.Log(step.name)
 		if step.run(t, c); t.Failed() {
 			return
 		}
+	}
+}
+
+// seeListeners: the port for other nodes is a listener as in RabbitMQ, but a check of connectivity does not need to reach it.
+func seeListeners(t *testing.T, c *trio) {
+	_, port, _ := strings.Cut(c.ports[1], ":")
+	for _, check := range [][]string{{"check_port_listener", port}, {"check_protocol_listener", "clustering"}, {"check_protocol_listener", "distribution"}} {
+		if said, code := c.tool(0, "rabbitmq-diagnostics", check...); code != 0 {
+			t.Errorf("%v: %d: %s", check, code, said)
+		}
+	}
+	if said, code := c.tool(1, "rabbitmq-diagnostics", "check_port_listener", port); code == 0 {
+		t.Errorf("another node has the same port: %s", said)
+	}
+	if said, code := c.tool(0, "rabbitmq-diagnostics", "check_port_connectivity"); code != 0 || strings.Contains(said, ":"+port+"\n") {
+		t.Errorf("%d: %s", code, said)
 	}
 }
 

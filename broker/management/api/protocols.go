@@ -9,6 +9,7 @@ import (
 var aliases = map[string][]string{
 	"amqp":       {"amqp091", "amqp0.9.1", "amqp0-9-1", "amqp0_9_1", "amqp10", "amqp1.0", "amqp1-0", "amqp1_0"},
 	"amqp/ssl":   {"amqps", "amqp/tls", "amqp091s", "amqp10s"},
+	"clustering": {"cli", "distribution"},
 	"http":       {"http1", "http1.1", "http_api", "management", "management_ui", "ui"},
 	"https":      {"http/tls"},
 	"mqtt/ssl":   {"mqtts"},

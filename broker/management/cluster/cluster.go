@@ -8,6 +8,7 @@ package cluster
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"github.com/warrenmq/warren/broker/management/api"
@@ -16,6 +17,8 @@ import (
 // Cluster is the API's interface to the cluster. It carries questions and answers as opaque bytes.
 type Cluster struct {
 	Self uint64
+	// Addr is where this node listens for the others. Nil: it does not.
+	Addr net.Addr
 	// Nodes returns the nodes of the cluster, including this one, sorted by name.
 	Nodes func() []Node
 	// Ask sends a question to another node, where Self.Answer answers it.

@@ -93,6 +93,7 @@ type Node struct {
 	registry  *membership.Registry
 	nodesPart *etcdmeta.Store // what registry reads and writes; it has a watch of its own
 	network   *transport.Transport
+	bound     net.Addr // where it listens for other nodes
 	host      *raftlog.Host
 	broker    atomic.Pointer[broker.Broker]
 	living    *liveness
@@ -152,8 +153,8 @@ func (n *Node) open(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("listening for other nodes: %w", err)
 	}
-	if n.Advertise == "" {
-		n.Advertise = n.defaultAddress(l.Addr().String())
+	if n.bound = l.Addr(); n.Advertise == "" {
+		n.Advertise = n.defaultAddress(n.bound.String())
 	}
 	if err := n.checkReachable(uuid); err != nil {
 		return errors.Join(err, l.Close())

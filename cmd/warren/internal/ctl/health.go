@@ -124,6 +124,9 @@ func checkConnectivity(c *call) (output, error) {
 	var b strings.Builder
 	var good, bad []string
 	for _, l := range list {
+		if l.Protocol == "clustering" { // only other nodes need to reach it, often on a network of their own
+			continue
+		}
 		if address := c.more["address"]; address != "" {
 			l.IP = address
 		} else if remote := c.remoteHost(); remote != "" && (l.iface() == "[::]" || net.ParseIP(l.IP).IsLoopback()) {
@@ -141,7 +144,7 @@ func checkConnectivity(c *call) (output, error) {
 		}
 	}
 	slices.Sort(good)
-	if len(bad) > 0 || len(list) == 0 {
+	if len(bad) > 0 || len(good) == 0 {
 		return output{}, failedCheck(fmt.Sprintf("%sConnection attempt failed to the following listeners on node %s:\n%s", b.String(), name, strings.Join(bad, "\n")), nil)
 	}
 	fmt.Fprintf(&b, "Successfully connected to ports %s on node %s (using node hostname resolution)", strings.Join(good, ", "), name)
