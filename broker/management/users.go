@@ -18,7 +18,7 @@ func userRoutes() []route {
 		api.Get("/users/without-permissions", api.Administrator, (*request).listIdleUsers, "Users without permissions in any vhost"),
 		api.Post("/users/bulk-delete", api.Administrator, api.WithBody((*request).deleteUsers, "users"), "Delete several users"),
 		api.Get("/users/{user}", api.Administrator, api.Of((*request).user, (*request).getUser), "A user"),
-		api.Put("/users/{user}", api.Administrator, api.WithBody((*request).putUser), "Make or change a user"),
+		api.Put("/users/{user}", api.Administrator, api.WithBody((*request).putUser), "Make or change a user; with ?only=tags or ?only=password, change that alone"),
 		api.Delete("/users/{user}", api.Administrator, (*request).deleteUser, "Delete a user"),
 		api.Get("/user-limits", api.Administrator, (*request).listUserLimits, "The limits of all users"),
 		api.Get("/user-limits/{user}", api.OwnUser, api.Of((*request).user, (*request).getUserLimits), "The limits of a user"),
