@@ -31,7 +31,7 @@ type groups struct {
 	cluster   *Cluster // nil: standalone
 	alive     atomic.Pointer[map[uint64]uint64]
 	losses    sync.Map // the last connection loss of each node, by node id
-	replayed  sync.Map // this node's recent replays, by replayKey
+	replayed  sync.Map // this node's recent replays by replayKey: contexts that end when the queues have the messages
 	former    sync.Map // the ids of the queues of an earlier life that could not be deleted at the start
 	start     openParams
 	closing   atomic.Bool  // the broker is stopping

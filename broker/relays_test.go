@@ -336,3 +336,21 @@ func TestEveryHiddenKeyRoutesADeadLetter(t *testing.T) {
 	c.publish(1, message{key: "from", properties: withHeaders(protocol.Field{Key: "BCC", Value: keys})})
 	eventually(t, "it arrives", func() bool { _, _, ok := c.get(1, "to", true); return ok })
 }
+
+// TestRecentHistoryIsReplayedToAnExchange, which routes it by its own bindings. RabbitMQ 4.2 fails at such a binding.
+func TestRecentHistoryIsReplayedToAnExchange(t *testing.T) {
+	c := connect(t, start(t))
+	c.channel(1)
+	c.send(1, &protocol.ExchangeDeclare{Exchange: "history", Type: "x-recent-history"})
+	expect[*protocol.ExchangeDeclareOk](c, 1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q"})
+	c.send(1, &protocol.QueueBind{Queue: "q", Exchange: "amq.direct", RoutingKey: "wanted"})
+	expect[*protocol.QueueBindOk](c, 1)
+	c.publish(1, message{exchange: "history", key: "wanted", body: "0"}, message{exchange: "history", key: "other", body: "1"},
+		message{exchange: "history", key: "wanted", body: "2"})
+	c.send(1, &protocol.ExchangeBind{Destination: "amq.direct", Source: "history"})
+	expect[*protocol.ExchangeBindOk](c, 1)
+	c.consume(1, protocol.BasicConsume{Queue: "q", NoAck: true})
+	c.wantDelivery(1, "0", 1, false)
+	c.wantDelivery(1, "2", 2, false)
+}

@@ -16,7 +16,8 @@ import (
 
 // When a binding is added to a recent-history exchange, the leader of the exchange's memory replays the history to it on seeing the
 // binding. During a leader change no node may do that. So the node that created the binding then asks the leader, which replays unless it
-// already has. It cannot know whether an earlier leader has, so it marks the messages as redelivered.
+// already has. It cannot know whether an earlier leader has, so it marks the messages as redelivered. The binding is answered when its queues
+// have the history, so that later messages do not overtake it.
 
 // replayKey identifies the replay for a binding: the memory of its exchange, and the binding's revision.
 type replayKey struct {
@@ -24,8 +25,12 @@ type replayKey struct {
 	revision int64
 }
 
-// replayedTime is how long a replay is remembered: longer than any node asks for it.
-const replayedTime = time.Minute
+const (
+	// replayedTime is how long a replay is remembered: longer than any node asks for it.
+	replayedTime = time.Minute
+	// replayPatience is how long a binding waits for queues that do not take the history.
+	replayPatience = 5 * time.Second
+)
 
 // replay sends the history of recent-history exchanges to their new bindings.
 func (b *Broker) replay(change topology.Change) {
@@ -47,21 +52,26 @@ func (b *Broker) replay(change topology.Change) {
 
 // replayOnce runs on the goroutine of a group. It does nothing unless this node is responsible for the group's replays.
 func (b *Broker) replayOnce(of *group.Group, s *queue.Set, x *topology.Exchange, e *topology.Edge, flags uint16) {
-	if !b.replays(of) {
+	g, key := &b.groups, replayKey{x.Memory.ID, e.Revision}
+	if _, done := g.replayed.Load(key); done || !b.replays(of) {
 		return
 	}
-	if g := &b.groups; !g.links.Stays(of.ID) {
-		key := replayKey{x.Memory.ID, e.Revision}
-		if _, done := g.replayed.LoadOrStore(key, true); done {
-			return
-		}
-		time.AfterFunc(replayedTime, func() { g.replayed.Delete(key) })
-	}
 	ctx, end := context.WithCancelCause(b.running)
+	g.replayed.Store(key, ctx)
+	time.AfterFunc(replayedTime, func() { g.replayed.Delete(key) })
 	d, leave := b.newDepositor(0, end)
-	forward.Replay(b.groups.env, of, s, x, e, flags, d.door)
+	forward.Replay(g.env, of, s, x, e, flags, d.door)
 	context.AfterFunc(ctx, leave)
 	behindAll(d.door, d.door.Visited(), func() { end(nil) })
+}
+
+// afterReplay calls do when the queues have a replay that this node has begun, and at once if it has not begun it.
+func (b *Broker) afterReplay(key replayKey, do func()) {
+	if replay, begun := b.groups.replayed.Load(key); begun {
+		context.AfterFunc(replay.(context.Context), do)
+		return
+	}
+	do()
 }
 
 // replays reports whether this node leads a group and is ready for sessions. It runs on the group's goroutine.
@@ -78,18 +88,26 @@ func behindAll(door *dispatch.Door, groups []uint64, do func()) {
 
 // awaitReplay is topology.Options.AwaitReplay.
 func (b *Broker) awaitReplay(ctx context.Context, memory *topology.Queue, revision int64) {
-	if b.config.old() || b.groups.links.Stays(memory.Group) { // the first release does not know this request
-		return
-	}
-	le := binary.LittleEndian
-	asked := peers.Request{Kind: peers.Replay, Group: memory.Group, Body: le.AppendUint64(le.AppendUint64(nil, memory.ID), uint64(revision))}
 	answer := make(chan error, 1)
-	b.groups.links.AskLeader(asked, func(_ []byte, err error) { answer <- err })
+	switch opened := b.groups.at(memory.Group); {
+	case b.groups.links.Stays(memory.Group): // no other node would replay, so it has begun by then
+		wait := func(*queue.Set) { b.afterReplay(replayKey{memory.ID, revision}, func() { answer <- nil }) }
+		if opened == nil || opened.Do(wait) != nil {
+			return
+		}
+	case b.config.old(): // the first release does not know this request
+		return
+	default:
+		le := binary.LittleEndian
+		asked := peers.Request{Kind: peers.Replay, Group: memory.Group, Body: le.AppendUint64(le.AppendUint64(nil, memory.ID), uint64(revision))}
+		b.groups.links.AskLeader(asked, func(_ []byte, err error) { answer <- err })
+	}
 	select {
 	case err := <-answer:
 		if err != nil {
 			b.config.Logger.Warn().Err(err).Str("vhost", memory.VHost).Str("exchange", memory.Name).Msg("a new binding may not get the recent history")
 		}
+	case <-time.After(replayPatience):
 	case <-ctx.Done():
 	}
 }
@@ -107,7 +125,8 @@ func (b *Broker) answerReplay(of *group.Group, asked []byte, done func([]byte, b
 		if x, e := key.find(c); e != nil {
 			b.replayOnce(of, s, x, e, message.FlagRedelivered)
 		}
-		done(nil, b.replays(of) && group.Serves(of.Damage()) && c.Revision >= key.revision)
+		replayed := b.replays(of) && group.Serves(of.Damage()) && c.Revision >= key.revision
+		b.afterReplay(key, func() { done(nil, replayed) })
 	}) != nil {
 		done(nil, false)
 	}

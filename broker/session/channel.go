@@ -27,7 +27,7 @@ type channel struct {
 	replyTag       string // tag of that consumer
 
 	visit   *redeclaration // the declaration that it is parked for
-	removal func()         // or the removal that it is parked for: see passing.go
+	change  func()         // or the change of the topology that it is parked for: see passing.go
 	cancels bool           // or it is parked for basic.cancel
 	parked  bool           // waits for an answer, or is throttled
 	undone  int            // size of the pending request: see parkUndone
@@ -179,7 +179,7 @@ func (r *reader) unpark(c *channel) {
 	r.bufferedBytes -= c.undone
 	c.parked, c.cancels, c.undone = false, false, 0
 	r.endRedeclare(c)
-	r.runPendingRemoval(c)
+	r.runPendingChange(c)
 	for len(c.frames) > 0 && !c.parked && !r.closing.Load() {
 		f, n, err := protocol.ParseFrame(c.frames, r.frameMax)
 		if err != nil || n == 0 || r.frame(f) != nil {

@@ -108,13 +108,18 @@ func (r *reader) exchangeDelete(c *channel, m *protocol.ExchangeDelete) {
 func (r *reader) exchangeBind(c *channel, m *protocol.ExchangeBind) {
 	w := r.bindingRequest(m.Source, m.Destination, m.RoutingKey, m.Arguments)
 	w.ToExchange = true
-	r.rebind(c, m.ID(), unless(m.NoWait, &protocol.ExchangeBindOk{}), r.env.Editor.Bind, w)
+	r.bind(c, m.ID(), unless(m.NoWait, &protocol.ExchangeBindOk{}), w)
 }
 
 func (r *reader) exchangeUnbind(c *channel, m *protocol.ExchangeUnbind) {
 	w := r.bindingRequest(m.Source, m.Destination, m.RoutingKey, m.Arguments)
 	w.ToExchange = true
 	r.unbind(c, m.ID(), unless(m.NoWait, &protocol.ExchangeUnbindOk{}), w)
+}
+
+func (r *reader) bind(c *channel, id protocol.MethodID, answer protocol.Method, w topology.BindingRequest) {
+	w.Arguments = slices.Clone(w.Arguments)
+	r.afterRemembered(c, id, w.Source, func() { r.rebind(c, id, answer, r.env.Editor.Bind, w) })
 }
 
 func (r *reader) unbind(c *channel, id protocol.MethodID, answer protocol.Method, w topology.BindingRequest) {
@@ -153,7 +158,7 @@ func (c *channel) nameOf(given string) (string, *protocol.Error) {
 
 func (r *reader) queueBind(c *channel, m *protocol.QueueBind) {
 	if w, ok := r.toQueue(c, m.ID(), r.bindingRequest(m.Exchange, m.Queue, m.RoutingKey, m.Arguments)); ok {
-		r.rebind(c, m.ID(), unless(m.NoWait, &protocol.QueueBindOk{}), r.env.Editor.Bind, w)
+		r.bind(c, m.ID(), unless(m.NoWait, &protocol.QueueBindOk{}), w)
 	}
 }
 

@@ -222,10 +222,10 @@ func longestDelay(debts *[]limits.Debt, now time.Time) (longest time.Duration, d
 	return longest, due
 }
 
-// owes reports whether frames are buffered for a throttled channel, or a removal waits for messages to drain.
+// owes reports whether frames are buffered for a throttled channel, or a change of the topology waits for messages.
 func (r *reader) owes() bool {
 	for _, c := range r.channels {
-		if len(c.frames) > 0 && len(c.debts) > 0 || c.removal != nil {
+		if len(c.frames) > 0 && len(c.debts) > 0 || c.change != nil {
 			return true
 		}
 	}

@@ -10,6 +10,14 @@ import (
 // Remembering returns what the exchange uses its hidden queue for.
 func (x *Exchange) Remembering() matching.Memory { return x.kind.Memory }
 
+// History returns the hidden queue of a recent-history exchange, and none for any other name.
+func (c *Catalog) History(vhost, exchange string) []*Queue {
+	if x := c.VHost(vhost).Exchange(CleanName(exchange)); x != nil && x.Remembering() == matching.Remembers {
+		return []*Queue{x.Memory}
+	}
+	return nil
+}
+
 // Unbound reports whether the exchange has no outgoing bindings.
 func (x *Exchange) Unbound() bool { return x.outgoing.Len() == 0 }
 

@@ -154,6 +154,23 @@ func TestRecentHistoryIsReplayedToNewBindings(t *testing.T) {
 	equal(t, "and then like a fanout", c.drain(q), []string{"new"})
 }
 
+// TestRecentHistoryKeepsTheOrderOfAChannel: a binding gets what was published before it, even without confirms, and ahead of what follows.
+func TestRecentHistoryKeepsTheOrderOfAChannel(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	x := c.pluginExchange("x-recent-history", amqp.Table{"x-recent-history-length": 2})
+	for round := range 30 {
+		q := c.queue(nil)
+		bodies := []string{fmt.Sprint(round, " first"), fmt.Sprint(round, " second"), fmt.Sprint(round, " later")}
+		c.publish(x, "", bodies[0])
+		c.publish(x, "", bodies[1])
+		c.must(c.QueueBind(q, "", x, round%2 == 0, nil), "queue.bind")
+		c.publish(x, "", bodies[2])
+		c.waitReady(q, 3)
+		equal(t, "arrived", c.drain(q), bodies)
+	}
+}
+
 func TestDelayedMessages(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
@@ -282,4 +299,40 @@ func TestDelayedMessagesAreCounted(t *testing.T) {
 	c.must(err, "the address")
 	path := "/exchanges/" + url.PathEscape(uri.Vhost) + "/" + x
 	m.shows(float64(2), path, "messages_delayed")
+}
+
+// TestDeduplicationByLongKeys that differ only at their end.
+func TestDeduplicationByLongKeys(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	x := c.pluginExchange("x-message-deduplication", amqp.Table{"x-cache-size": "10"})
+	q := c.boundQueue(x, "")
+	c.confirming()
+	for i, end := range []string{"a", "b", "a", "b", "c"} {
+		c.confirmed(x, "", fmt.Sprint(i), amqp.Table{"x-deduplication-header": strings.Repeat("k", 1000) + end})
+	}
+	c.waitReady(q, 3)
+	equal(t, "left", c.drain(q), []string{"0", "1", "4"})
+}
+
+func TestArgumentsThatPluginExchangesRefuse(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		kind, key string
+		fine      amqp.Table
+		wrong     any
+	}{
+		{"x-recent-history", "x-recent-history-length", amqp.Table{}, int32(0)},
+		{"x-delayed-message", "x-delayed-type", amqp.Table{"x-delayed-type": "direct"}, "x-delayed-message"},
+		{"x-message-deduplication", "x-cache-size", amqp.Table{"x-cache-size": int32(1)}, int32(0)},
+		{"x-message-deduplication", "x-cache-ttl", amqp.Table{"x-cache-size": int32(1)}, int32(-1)},
+		{"x-message-deduplication", "x-cache-persistence", amqp.Table{"x-cache-size": int32(1)}, "tape"},
+	} {
+		t.Run(test.key, func(t *testing.T) {
+			c := connect(t)
+			c.pluginExchange(test.kind, test.fine)
+			test.fine[test.key] = test.wrong
+			wantRefusal(t, c.ExchangeDeclare(unique(test.kind), test.kind, true, false, false, false, test.fine), amqp.PreconditionFailed, test.key)
+		})
+	}
 }
