@@ -151,3 +151,25 @@ func TestWhatIsHeldBackAndRecoveredTakesNoRoom(t *testing.T) {
 		t.Errorf("the message of %s came twice", first)
 	}
 }
+
+// TestABurstThatIsHeldBackLeavesOneByOne, as acknowledgements make room in the channel.
+func TestABurstThatIsHeldBackLeavesOneByOne(t *testing.T) {
+	c := connect(t, start(t))
+	c.channel(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "a"})
+	c.queue(1, protocol.QueueDeclare{Queue: "b"})
+	c.publish(1, message{key: "a", body: "x"}, message{key: "a", body: "y"}, message{key: "a", body: "z"},
+		message{key: "b", body: "0"}, message{key: "b", body: "1"}, message{key: "b", body: "2"})
+	c.send(1, &protocol.BasicQos{PrefetchCount: 3, Global: true})
+	expect[*protocol.BasicQosOk](c, 1)
+	c.consume(1, protocol.BasicConsume{Queue: "a"})
+	for i, body := range []string{"x", "y", "z"} {
+		c.wantDelivery(1, body, uint64(i+1), false)
+	}
+	c.consume(1, protocol.BasicConsume{Queue: "b"})
+	for i, body := range []string{"0", "1", "2"} {
+		c.count(1, "b") // fails if a delivery comes before its answer
+		c.send(1, &protocol.BasicAck{DeliveryTag: uint64(i + 1)})
+		c.wantDelivery(1, body, uint64(i+4), false)
+	}
+}

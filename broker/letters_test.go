@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"sync/atomic"
 	"testing"
 
@@ -309,4 +310,31 @@ func TestALetterThatMustArriveWaitsIfItsCycleLeavesOnlyAHistory(t *testing.T) {
 	eventually(t, "the second arrives", func() bool { ready, _ := c.count(1, "dead"); return ready == 1 })
 	bind("dead", "amq.direct", "first")
 	eventually(t, "the first arrives", func() bool { ready, _ := c.count(1, "dead"); return ready == 2 })
+}
+
+// TestThousandsOfQueuesDeadLetterAgainAndAgain: the forwarder forgets idle queues when it knows many, and takes each up where it was.
+func TestThousandsOfQueuesDeadLetterAgainAndAgain(t *testing.T) {
+	const queues, rounds, atOnce = 6000, 2, 200
+	c := connect(t, start(t))
+	c.channel(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "dead"})
+	dying := protocol.Table{{Key: "x-max-length", Value: int32(0)}, {Key: "x-dead-letter-exchange", Value: ""}, {Key: "x-dead-letter-routing-key", Value: "dead"}}
+	for i := range queues {
+		c.send(1, &protocol.QueueDeclare{Queue: fmt.Sprint(i), Arguments: dying.Raw(), NoWait: true})
+	}
+	c.consume(1, protocol.BasicConsume{Queue: "dead", NoAck: true})
+	for first := 0; first < rounds*queues; first += atOnce {
+		due := map[string]bool{}
+		for i := first; i < first+atOnce; i++ {
+			c.publish(1, message{key: fmt.Sprint(i % queues), body: fmt.Sprint(i)})
+			due[fmt.Sprint(i)] = true
+		}
+		for len(due) > 0 {
+			_, body := c.delivery(1)
+			if !due[body] {
+				t.Fatalf("letter %s arrives again, among those from %d on", body, first)
+			}
+			delete(due, body)
+		}
+	}
 }

@@ -120,3 +120,24 @@ func FuzzParse(f *testing.F) {
 		match.takes(m, nowMs)
 	})
 }
+
+// TestAgeWithoutAnArrivalTime matters for moves, which can delete what is old: a message of unknown age is neither old nor young.
+func TestAgeWithoutAnArrivalTime(t *testing.T) {
+	dead, stamped, bare := example(), &Message{}, &Message{}
+	dead.CameMs = 0
+	stamped.Props = (&protocol.PropertyList{Present: protocol.FlagTimestamp, Timestamp: nowMs/1000 - 60}).Append(nil)
+	bare.Props = (&protocol.PropertyList{}).Append(nil)
+	for _, c := range []struct {
+		m    *Message
+		text string
+		want bool
+	}{
+		{dead, "age = 2h", true}, {stamped, "age = 1m", true}, {stamped, "timestamp = 1699999940", true},
+		{bare, "age > 1s", false}, {bare, "age <= 1s", false}, {bare, "timestamp < 1", false}, {bare, "delivery_mode < 2", false},
+	} {
+		match, err := Parse(c.text)
+		if err != nil || match.takes(c.m, nowMs) != c.want {
+			t.Errorf("%s: not %v, or %v", c.text, c.want, err)
+		}
+	}
+}

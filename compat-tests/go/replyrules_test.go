@@ -191,3 +191,22 @@ func TestDeadLettersForARequester(t *testing.T) {
 		equal(t, "key", dead.RoutingKey, name)
 	}
 }
+
+func TestDirectReplyToWithoutConsumeOk(t *testing.T) {
+	t.Parallel()
+	asker, answerer := connect(t), connect(t)
+	requests := answerer.queue(nil)
+	replies, err := asker.Consume(replyTo, "replies", true, false, false, true, nil)
+	asker.must(err, "basic.consume")
+	asker.send("", requests, amqp.Publishing{ReplyTo: replyTo})
+	answerer.publish("", answerer.get(requests).ReplyTo, "reply")
+	equal(t, "reply", string(asker.next(replies).Body), "reply")
+}
+
+func TestDirectReplyToWithATagInUse(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	c.consumeWith(c.queue(nil), "tag", true, nil)
+	_, err := c.Consume(replyTo, "tag", true, false, false, false, nil)
+	wantRefusal(t, err, amqp.NotAllowed, "attempt to reuse consumer tag 'tag'")
+}
