@@ -167,7 +167,7 @@ func (s *Server) nodeObject(a history.Ages) api.Object {
 		"disk_free_limit": diskLimit, "disk_free_alarm": s.Alarms.Raised(limits.Disk),
 		"fd_total": limits.OpenFilesMax(), "sockets_total": limits.OpenFilesMax(), "proc_used": runtime.NumGoroutine(), "proc_total": goroutinesMax,
 		"proc_used_details": api.Object{"rate": api.Float(0)}, "damage": s.Damages(), "partitions": []any{}, "cluster_links": []any{},
-		"enabled_plugins": []string{"rabbitmq_management"}, "auth_mechanisms": s.mechanisms(), "exchange_types": exchangeTypes(),
+		"enabled_plugins": api.BuiltInPlugins(), "auth_mechanisms": s.mechanisms(), "exchange_types": exchangeTypes(),
 		"applications": []api.Object{{"name": "rabbit", "description": s.Product, "version": s.Version}, {"name": "rabbitmq_management", "description": "RabbitMQ Management Console", "version": s.Version}},
 		"contexts":     history.Contexts(s.Self), "log_files": notNil(s.LogFiles), "db_dir": s.DataDir, "config_files": notNil(s.ConfigFiles),
 		"ra_open_file_metrics": api.Object{"ra_log_wal": 0, "ra_log_segment_writer": 0}, "metrics_gc_queue_length": api.Object{},

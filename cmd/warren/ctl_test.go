@@ -155,6 +155,7 @@ func TestTheImagesConventions(t *testing.T) {
 		{"rabbitmqctl -q list_vhosts", "name\norders\n"},
 		{"rabbitmqctl status", "RabbitMQ version: 4.3.6"},
 		{"rabbitmqctl status", "10-defaults.conf"},
+		{"rabbitmqctl status", "* rabbitmq_delayed_message_exchange"},
 		{"rabbitmq-diagnostics -q log_location", "<stdout>"},
 		{"rabbitmqctl version", "4.3.6"},
 		{"rabbitmqctl cluster_status", "Running Nodes"},

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	httpapi "github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/plaintext"
 )
 
@@ -19,10 +20,7 @@ const eventPlugin = "rabbitmq_event_exchange"
 
 // builtIn are the RabbitMQ plugins whose features are built into Warren. notThere are the other plugins of RabbitMQ 4.3.
 var (
-	builtIn = strings.Fields("rabbitmq_auth_backend_cache rabbitmq_auth_backend_http rabbitmq_auth_backend_internal_loopback rabbitmq_auth_backend_ldap " +
-		"rabbitmq_auth_backend_oauth2 rabbitmq_auth_mechanism_ssl rabbitmq_consistent_hash_exchange rabbitmq_delayed_message_exchange " +
-		"rabbitmq_event_exchange rabbitmq_management rabbitmq_management_agent rabbitmq_message_deduplication rabbitmq_peer_discovery_common " +
-		"rabbitmq_peer_discovery_k8s rabbitmq_prometheus rabbitmq_random_exchange rabbitmq_recent_history_exchange rabbitmq_trust_store rabbitmq_web_dispatch")
+	builtIn  = httpapi.BuiltInPlugins()
 	notThere = strings.Fields("rabbitmq_amqp1_0 rabbitmq_exchange_federation rabbitmq_federation rabbitmq_federation_common rabbitmq_federation_management " +
 		"rabbitmq_federation_prometheus rabbitmq_jms_topic_exchange rabbitmq_mqtt rabbitmq_peer_discovery_aws " +
 		"rabbitmq_peer_discovery_consul rabbitmq_peer_discovery_etcd " +
