@@ -37,6 +37,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 		} else if w.leadsNowhere(x) { // its key would have a second attempt dropped
 			return true
 		}
+		w.route.Relays = true
 	case matching.Remembers:
 		if value, ok := w.m.Headers.Lookup(headerNoStore); ok {
 			if noStore, _ := value.Bool(); noStore {

@@ -25,6 +25,8 @@ type Route struct {
 	Held bool
 	// Delays means that one of these exchanges holds the message back for its x-delay.
 	Delays bool
+	// Relays means that one of them deduplicates: it passes the message on a moment after it has stored it.
+	Relays bool
 	// Unroutable means that no queue receives the message now, except possibly hidden queues, and none is sure to from a deduplicating exchange.
 	Unroutable bool
 	// Paced are the route's queues whose policies set limits; see topology.Queue.Paced.

@@ -122,7 +122,7 @@ func (w *writer) closeSettling() {
 		c.deferred = 0
 		command := rejectOrRequeue(c.id, &s)
 		if _, rejects := command.(*queue.Reject); rejects && c.letters {
-			w.rejected = time.Now()
+			w.lastLetter = time.Now()
 		}
 		b.Do(command)
 	}

@@ -20,6 +20,10 @@ func (r *reader) basicGet(c *channel, m *protocol.BasicGet) {
 		return
 	}
 	r.takeGet(c, q)
+	if r.relayed {
+		r.relayed = false
+		r.orderPassable(func(w *writer) { w.lastLetter = time.Now() })
+	}
 	r.park(c)
 	r.orderAfterPublishes(func(w *writer) { w.get(c, q, m.NoAck) })
 	r.orders[len(r.orders)-1].lazy = true
@@ -39,7 +43,7 @@ func (w *writer) get(ch *channel, q *topology.Queue, noAck bool) {
 }
 
 // A client that rejects a message and immediately polls the dead-letter queue finds it there, as with RabbitMQ: a get on an empty queue is
-// retried for as long as a letter may be in flight.
+// retried for as long as a letter may be in flight. What it has published through a deduplicating exchange travels the same way.
 const (
 	letterTime  = 30 * time.Millisecond
 	letterPause = time.Millisecond
@@ -60,7 +64,7 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 	if get.Early {
 		c.waited = earlyFrom // otherwise the next get would wait for this message's ack
 	}
-	if !ahead || w.lazyAcks && time.Since(w.rejected) < letterTime { // syncIfEmpty would use up the time for retries
+	if !ahead || w.lazyAcks && time.Since(w.lastLetter) < letterTime { // syncIfEmpty would use up the time for retries
 		w.hasten()
 	}
 	if ahead && w.lazyAcks {
@@ -96,7 +100,7 @@ func (w *writer) received(o *writerChannel, c *consumer, e *group.Event, since t
 	}
 	again := func(w *writer) { w.next(o, c, since) }
 	empty := e.Kind != queue.Got && e.Outcome == queue.Empty
-	if empty && !o.closed && time.Since(w.rejected) < letterTime {
+	if empty && !o.closed && time.Since(w.lastLetter) < letterTime {
 		time.AfterFunc(letterPause, func() { w.box.order(again) })
 		return
 	}

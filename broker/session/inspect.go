@@ -52,6 +52,7 @@ func (r *reader) resolve(c *channel, m *message.Message) (route *routing.Route, 
 	if refusal == nil && route.Held {
 		route.Hold(m, r.env.old())
 		r.paceBehind(route, m, more)
+		r.relayed = r.relayed || route.Relays
 	}
 	return route, more, refusal
 }

@@ -54,6 +54,33 @@ func TestADeadLetterIsWaitedFor(t *testing.T) {
 	})
 }
 
+// TestADeduplicatedMessageIsWaitedFor by its publisher's next basic.get, and by no later one.
+func TestADeduplicatedMessageIsWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p, forwarder := n.pipe(0), n.pipe(0)
+		p.send(1, &protocol.ExchangeDeclare{Exchange: "once", Type: "x-message-deduplication", Arguments: protocol.Table{{Key: "x-cache-size", Value: int32(1)}}.Raw()})
+		want[*protocol.ExchangeDeclareOk](p)
+		p.send(1, &protocol.QueueDeclare{Queue: "q"})
+		want[*protocol.QueueDeclareOk](p)
+		p.send(1, &protocol.QueueBind{Queue: "q", Exchange: "once"})
+		want[*protocol.QueueBindOk](p)
+		publish := protocol.AppendMethodFrame(nil, 1, &protocol.BasicPublish{Exchange: []byte("once")})
+		p.write(protocol.AppendContent(publish, 1, []byte{0, 0}, []byte("m"), 4096))
+		time.AfterFunc(letterTime/2, func() { forwarder.floodTo("q", 1, 1, 1) })
+		p.send(1, &protocol.BasicGet{Queue: "q", NoAck: true})
+		want[*protocol.BasicGetOk](p)
+		p.frame()
+		p.frame()
+		time.Sleep(letterTime)
+		began := time.Now()
+		p.send(1, &protocol.BasicGet{Queue: "q", NoAck: true})
+		if want[*protocol.BasicGetEmpty](p); time.Since(began) != 0 {
+			t.Errorf("later the answer took %v", time.Since(began))
+		}
+	})
+}
+
 // TestAPollerFindsItsDeadLetterOnASlowDisk: the sync of its acks does not use up the time in which the get is retried.
 func TestAPollerFindsItsDeadLetterOnASlowDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -28,6 +28,7 @@ type reader struct {
 	acks          []ack    // for the order being collected
 	settled       bool     // all earlier acks have been submitted to the groups
 	requeued      bool     // since the last publish
+	relayed       bool     // a message has gone to a deduplicating exchange since the last basic.get
 	seenWrite     seenWrite
 	partial       []*channel
 	counted       []*channel  // channels that published in this burst

@@ -40,7 +40,7 @@ type writer struct {
 	lazyAcks      bool               // acks have been submitted since the last hasten
 	acked         bool               // acks have been handled since the last flush
 	answersAcks   bool               // and so has a request that came behind them
-	rejected      time.Time          // last rejection on a queue with a dead-letter exchange
+	lastLetter    time.Time          // when the client last caused a letter: see letterTime
 	telling       func(group uint64) // called for each group that is sent an ack; may be nil
 	opener        *sealing.Opener    // nil until a sealed record is read
 	behindCommits func()             // the delayed teardown: see awaitCommits
