@@ -71,3 +71,15 @@ func (s *Session) watch(interval time.Duration, over *atomic.Bool) {
 	s.logger.Warn().Dur("heartbeat", interval).Msg("missed heartbeats from client, which reads nothing either")
 	s.Abort()
 }
+
+// heartbeatSteps is the number of moments in an interval at which heartbeats leave. Fewer would make long bursts of very many connections.
+const heartbeatSteps = 128
+
+// firstStep is the origin of these moments, the same for all connections.
+var firstStep = time.Now()
+
+// heartbeatDue returns when a heartbeat follows a write: at the last step within the interval. Waking a thread costs more than
+// writing a heartbeat, so idle connections share their wake-ups.
+func heartbeatDue(wrote time.Time, interval time.Duration) time.Time {
+	return wrote.Add(interval - wrote.Sub(firstStep)%(interval/heartbeatSteps))
+}

@@ -150,3 +150,21 @@ func TestPartsOfATLSRecordCountAsHeartbeats(t *testing.T) {
 		}
 	})
 }
+
+func TestHeartbeatsOfIdleConnectionsShareTheirMoments(t *testing.T) {
+	for _, interval := range []time.Duration{time.Second / 2, 30 * time.Second, 65535 * time.Second / 2} {
+		const connections = 5000
+		began, moments := time.Now(), map[time.Duration]bool{}
+		for i := range connections {
+			wrote := began.Add(interval / connections * time.Duration(i))
+			due := heartbeatDue(wrote, interval)
+			if wait := due.Sub(wrote); wait > interval || wait < interval*99/100 {
+				t.Fatalf("with an interval of %v a heartbeat follows a write after %v", interval, wait)
+			}
+			moments[due.Sub(began)] = true
+		}
+		if len(moments) < 100 || len(moments) > 130 {
+			t.Errorf("with an interval of %v, %d connections wake at %d moments", interval, connections, len(moments))
+		}
+	}
+}

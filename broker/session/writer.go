@@ -168,7 +168,7 @@ func (w *writer) idle(timer *time.Timer) {
 		<-w.box.wake
 		return
 	}
-	timer.Reset(max(time.Until(w.wrote.Add(interval)), 0))
+	timer.Reset(max(time.Until(heartbeatDue(w.wrote, interval)), 0))
 	select {
 	case <-w.box.wake:
 		timer.Stop()
