@@ -25,7 +25,8 @@ type Sampler struct {
 	self   *cluster.Self
 	before func(context.Context)
 	open   openFiles
-	held   [lengths]int64 // of all queues, in the last round that all groups answered. owner: Sample
+	held   [lengths]int64    // of all queues, in the last round that all groups answered. owner: Sample
+	seen   []session.Traffic // scratch, so that idle connections make no garbage. owner: Sample
 
 	total       *stats.Table[string] // of the node: counts, lengths, churn
 	vhostCounts *stats.Table[string]
@@ -127,8 +128,9 @@ func (s *Sampler) Sample(ctx context.Context) {
 		})
 	}
 	board := s.self.Registry.Board
-	traffic := s.traffic(nil)
-	octets := octetsByVHost(traffic)
+	s.seen = s.appendTraffic(s.seen[:0], nil)
+	defer clear(s.seen)
+	octets := octetsByVHost(s.seen)
 	s.vhostCounts.Sample(now, func(record func(string, []int64)) {
 		board.VHosts(func(name string, c stats.Counts) {
 			c.Add(octets[name])
@@ -148,12 +150,12 @@ func (s *Sampler) Sample(ctx context.Context) {
 		buckets, _ := board.Confirms.Load()
 		record(thisNode, buckets[:])
 	})
-	s.sampleConnections(now, traffic)
+	s.sampleConnections(now, s.seen)
 	s.sampleNode(now)
 }
 
-// traffic returns the counters of the open connections to some vhosts, or to all if vhosts is nil.
-func (s *Sampler) traffic(vhosts map[string]bool) (all []session.Traffic) {
+// appendTraffic appends the counters of the open connections to some vhosts, or to all if vhosts is nil.
+func (s *Sampler) appendTraffic(all []session.Traffic, vhosts map[string]bool) []session.Traffic {
 	s.self.Registry.Each(func(open *session.Session) {
 		if vhosts == nil || vhosts[open.VHost()] {
 			all = append(all, open.Traffic())

@@ -109,7 +109,7 @@ func (s *Sampler) vhostsHere(_ context.Context, asked namesAsked) ([]api.Object,
 	for _, name := range asked.Names {
 		wanted[name[0]] = true
 	}
-	octets, ages := octetsByVHost(s.traffic(wanted)), AgesOf(asked.Query)
+	octets, ages := octetsByVHost(s.appendTraffic(nil, wanted)), AgesOf(asked.Query)
 	return api.Each(asked.Names, func(name [2]string) api.Object { return asked.Needs.Keep(s.vhost(name[0], octets, ages)) }), nil
 }
 
