@@ -1,5 +1,5 @@
 // Package erlang formats JSON values and lists as RabbitMQ's error messages and tools do: as Erlang terms, with Erlang's line breaks. Values of AMQP
-// field tables are formatted by protocol.ErlangTerm.
+// field tables are formatted by protocol.ErlangTerm. It also parses the terms in which LDAP queries and JMS selectors are written.
 package erlang
 
 import (

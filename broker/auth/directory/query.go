@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
+	"github.com/warrenmq/warren/broker/erlang"
 	"github.com/warrenmq/warren/broker/pattern"
 )
 
@@ -33,7 +34,7 @@ type words func(*evaluation) ([]string, error)
 
 // ParseQuery parses a query in the syntax of RabbitMQ's configuration.
 func ParseQuery(text string) (Query, error) {
-	term, err := parseTerm(text)
+	term, err := erlang.Parse(text)
 	if err != nil {
 		return nil, err
 	}
@@ -48,20 +49,20 @@ type Tag struct {
 
 // ParseTags reads a list of tags with their queries: [{administrator, QUERY}, ...].
 func ParseTags(text string) (tags []Tag, err error) {
-	term, err := parseTerm(text)
+	term, err := erlang.Parse(text)
 	if err != nil {
 		return nil, err
 	}
-	pairs, isList := term.(list)
+	pairs, isList := term.([]any)
 	if !isList {
 		return nil, errors.New("is no list of tags")
 	}
 	for _, pair := range pairs {
-		t, _ := pair.(tuple)
+		t, _ := pair.(erlang.Tuple)
 		if len(t) != 2 {
 			return nil, errors.New("has something that is no {TAG, QUERY}")
 		}
-		name, _ := t[0].(atom)
+		name, _ := t[0].(erlang.Symbol)
 		if name == "" {
 			return nil, errors.New("has a tag that is no atom")
 		}
@@ -75,14 +76,14 @@ func ParseTags(text string) (tags []Tag, err error) {
 }
 
 func compile(term any) (Query, error) {
-	t, _ := term.(tuple)
+	t, _ := term.(erlang.Tuple)
 	if len(t) == 0 {
 		return nil, fmt.Errorf("%v is no query", term)
 	}
-	name, _ := t[0].(atom)
+	name, _ := t[0].(erlang.Symbol)
 	switch {
-	case name == "constant" && len(t) == 2 && (t[1] == atom("true") || t[1] == atom("false")):
-		return func(*evaluation) (bool, error) { return t[1] == atom("true"), nil }, nil
+	case name == "constant" && len(t) == 2 && (t[1] == erlang.Symbol("true") || t[1] == erlang.Symbol("false")):
+		return func(*evaluation) (bool, error) { return t[1] == erlang.Symbol("true"), nil }, nil
 	case name == "not" && len(t) == 2:
 		inner, err := compile(t[1])
 		return func(e *evaluation) (bool, error) {
@@ -106,7 +107,7 @@ func compile(term any) (Query, error) {
 // compileAll compiles "and", which stops at the first false, or "or", which stops at the first true. A failed subquery counts as false, and
 // its error is returned if the result is false: a failure to answer in preference to errUndecided.
 func compileAll(term any, and bool) (Query, error) {
-	items, isList := term.(list)
+	items, isList := term.([]any)
 	if !isList {
 		return nil, errors.New("and, or want a list of queries")
 	}
@@ -140,13 +141,13 @@ func compileFor(term any) (Query, error) {
 		then            Query
 	}
 	var choices []choice
-	items, _ := term.(list)
+	items, _ := term.([]any)
 	for _, item := range items {
-		t, _ := item.(tuple)
+		t, _ := item.(erlang.Tuple)
 		if len(t) != 3 {
 			return nil, errors.New("for wants a list of {VARIABLE, VALUE, QUERY}")
 		}
-		variable, _ := t[0].(atom)
+		variable, _ := t[0].(erlang.Symbol)
 		then, err := compile(t[2])
 		if err != nil {
 			return nil, err
@@ -168,7 +169,7 @@ func compileFor(term any) (Query, error) {
 }
 
 // compilePair compiles a comparison of two strings, or a match of the first against the second as a pattern.
-func compilePair(t tuple, match bool) (Query, error) {
+func compilePair(t erlang.Tuple, match bool) (Query, error) {
 	left, err := compileWords(t[1], false)
 	if err != nil {
 		return nil, err
@@ -198,9 +199,9 @@ func compilePair(t tuple, match bool) (Query, error) {
 
 // compileWords compiles a term that yields strings. In a pattern the variables are quoted, so that no name can widen it.
 func compileWords(term any, isPattern bool) (words, error) {
-	t, _ := term.(tuple)
+	t, _ := term.(erlang.Tuple)
 	text, isText := term.(string)
-	if len(t) == 2 && t[0] == atom("string") {
+	if len(t) == 2 && t[0] == erlang.Symbol("string") {
 		text, isText = t[1].(string)
 	}
 	if isText {
@@ -210,7 +211,7 @@ func compileWords(term any, isPattern bool) (words, error) {
 		}
 		return func(e *evaluation) ([]string, error) { return []string{e.fill(text, quote)}, nil }, nil
 	}
-	if len(t) != 3 || t[0] != atom("attribute") {
+	if len(t) != 3 || t[0] != erlang.Symbol("attribute") {
 		return nil, fmt.Errorf("%v is neither a text nor {attribute, DN, NAME}", term)
 	}
 	dn, isText := t[1].(string)
@@ -228,7 +229,7 @@ func compileWords(term any, isPattern bool) (words, error) {
 }
 
 // compileEntry compiles a query about one entry: whether it exists, or whether the user is a member of it.
-func compileEntry(name atom, t tuple) (Query, error) {
+func compileEntry(name erlang.Symbol, t erlang.Tuple) (Query, error) {
 	dn, isText := t[1].(string)
 	attribute, scope := "member", ldap.ScopeWholeSubtree
 	if len(t) > 2 {
@@ -236,8 +237,8 @@ func compileEntry(name atom, t tuple) (Query, error) {
 	}
 	if len(t) > 3 {
 		switch t[3] {
-		case atom("subtree"):
-		case atom("singlelevel"), atom("single_level"), atom("onelevel"), atom("one_level"):
+		case erlang.Symbol("subtree"):
+		case erlang.Symbol("singlelevel"), erlang.Symbol("single_level"), erlang.Symbol("onelevel"), erlang.Symbol("one_level"):
 			scope = ldap.ScopeSingleLevel
 		default:
 			return nil, fmt.Errorf("%s wants subtree or single_level, not %v", name, t[3])

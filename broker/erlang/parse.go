@@ -1,19 +1,20 @@
-package directory
+package erlang
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
+	"sync"
 )
 
-// Queries are written as Erlang terms. A term is an atom, a string, a tuple or a list.
-type (
-	atom  string
-	tuple []any
-	list  []any
-)
+// Symbol is an atom that was parsed.
+type Symbol string
+
+// Tuple is a tuple that was parsed.
+type Tuple []any
 
 // termParser reads a term.
 type termParser struct {
@@ -22,11 +23,12 @@ type termParser struct {
 	depth int
 }
 
-// depthMax is how deep a term may be nested.
-const depthMax = 100
+// depthMax is how deep a term may be nested. Each OR of a JMS selector adds a level.
+const depthMax = 10_000
 
-// parseTerm parses one term, optionally followed by a dot.
-func parseTerm(text string) (any, error) {
+// Parse parses one term, optionally followed by a dot. A term is a Symbol, a Tuple, a list as []any, a string or binary as string, an int64
+// or a float64.
+func Parse(text string) (any, error) {
 	p := termParser{text: text}
 	term, err := p.term()
 	if err != nil {
@@ -66,15 +68,14 @@ func (p *termParser) term() (any, error) {
 		return nil, errors.New("the term does not end")
 	case rest[0] == '{':
 		items, err := p.items('}')
-		return tuple(items), err
+		return Tuple(items), err
 	case rest[0] == '[':
-		items, err := p.items(']')
-		return list(items), err
+		return p.items(']')
 	case rest[0] == '"':
 		return p.quoted('"')
 	case rest[0] == '\'':
 		name, err := p.quoted('\'')
-		return atom(name), err
+		return Symbol(name), err
 	case strings.HasPrefix(rest, `<<"`):
 		p.at += 2
 		text, err := p.quoted('"')
@@ -84,16 +85,30 @@ func (p *termParser) term() (any, error) {
 		p.at += 2
 		return text, err
 	}
-	name := bareAtom.FindString(rest)
-	if name == "" {
-		return nil, fmt.Errorf("%q begins no atom, string, tuple or list", rest[0])
+	word := bareWord().FindString(rest)
+	if word == "" {
+		return nil, fmt.Errorf("%q begins no atom, number, string, tuple or list", rest[0])
 	}
-	p.at += len(name)
-	return atom(name), nil
+	term, err := atomOrNumber(word)
+	if err != nil {
+		return nil, errors.New("this number is too large")
+	}
+	p.at += len(word)
+	return term, nil
 }
 
-// bareAtom is an atom without quotes.
-var bareAtom = regexp.MustCompile(`^[a-z][\w@]*`)
+// bareWord matches an atom without quotes, or a decimal number.
+var bareWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:[a-z][\w@]*|-?\d+(?:\.\d+(?:[eE][-+]?\d+)?)?)`) })
+
+func atomOrNumber(word string) (any, error) {
+	switch {
+	case word[0] >= 'a':
+		return Symbol(word), nil
+	case strings.Contains(word, "."):
+		return strconv.ParseFloat(word, 64)
+	}
+	return strconv.ParseInt(word, 10, 64)
+}
 
 // items reads the comma-separated terms between brackets.
 func (p *termParser) items(closing byte) (items []any, err error) {
