@@ -124,6 +124,7 @@ linters:
             - "**/broker/queue/runs/*.go"
             - "**/broker/erlang/*.go"
             - "**/broker/topology/check/*.go"
+            - "**/broker/selector/*.go"
             - "**/broker/matching/*.go"
             - "**/broker/pattern/*.go"
             - "**/broker/routing/*.go"
@@ -246,8 +247,11 @@ linters:
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-matching:
           {list-mode: lax, files: ["**/broker/matching/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/selector$, github.com/warrenmq/warren/protocol$,
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+        broker-selector:
+          {list-mode: lax, files: ["**/broker/selector/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/selector$, github.com/warrenmq/warren/protocol$]}
         broker-pattern:
           {list-mode: lax, files: ["**/broker/pattern/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
@@ -321,7 +325,7 @@ linters:
         broker-auth-directory:
           {list-mode: lax, files: ["**/broker/auth/directory/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$,
-             github.com/warrenmq/warren/broker/auth/directory$, github.com/warrenmq/warren/broker/pattern$,
+             github.com/warrenmq/warren/broker/auth/directory$, github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/pattern$,
              github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
              github.com/warrenmq/warren/store/oplog$]}
         broker-auth-tokens:

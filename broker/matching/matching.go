@@ -15,6 +15,7 @@ import (
 
 	"github.com/benbjohnson/immutable"
 
+	"github.com/warrenmq/warren/broker/selector"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -45,6 +46,7 @@ type Binding struct {
 	Target    *Target
 	Rank      int64 // position among the bindings of a Ranked Kind: later ones are higher
 	headers   *headerMatch
+	selector  selector.Selector
 	weight    int
 }
 
@@ -82,7 +84,8 @@ type Kind struct {
 	Description string
 	Memory      Memory
 	Ranked      bool // routing depends on the order in which the bindings were created
-	Helper      bool // only other brokers declare it. The first release does not know it
+	Helper      bool // only other brokers declare it
+	Recent      bool // the first release does not know it
 	make        func(arguments protocol.RawTable) (Index, *protocol.Error)
 	bind        func(b *Binding) *protocol.Error
 }
@@ -95,7 +98,8 @@ var kinds = []Kind{
 	{Name: "topic", Description: "AMQP topic exchange, as per the AMQP specification", make: plain(Index(&topic{})), bind: bindTopic},
 	{Name: "x-consistent-hash", Description: "Consistent Hashing Exchange", Ranked: true, make: newConsistentHash, bind: bindWeight},
 	{Name: "x-delayed-message", Description: "Delayed Message Exchange.", Memory: Delays},
-	{Name: "x-federation-upstream", Description: "Federation upstream helper exchange", Helper: true, make: newFederated},
+	{Name: "x-federation-upstream", Description: "Federation upstream helper exchange", Helper: true, Recent: true, make: newFederated},
+	{Name: "x-jms-topic", Description: "JMS selector exchange", Recent: true, make: plain(Index(&selecting{})), bind: bindSelector},
 	{Name: "x-local-random", Description: "Picks one random local binding (queue) to route via (to).", make: plain(Index(&random{local: true})), bind: bindLocal},
 	{Name: "x-message-deduplication", Description: "Message Deduplication Exchange.", Memory: Deduplicates, make: newDeduplicating},
 	{Name: "x-modulus-hash", Description: "Modulus Hashing Exchange", make: plain(Index(newModulus(list{})))},

@@ -35,6 +35,9 @@ func empty(t testing.TB, name string) Index {
 // prepared makes a binding that leads to a queue of that name.
 func prepared(t testing.TB, exchange, key, target string, arguments protocol.Table) *Binding {
 	t.Helper()
+	if exchange == "x-jms-topic" && arguments == nil {
+		arguments = table(argSelector, "true.")
+	}
 	b := &Binding{Key: key, Arguments: arguments.Raw(), Target: &Target{Name: target}}
 	if refusal := kind(t, exchange).Prepare(b); refusal != nil {
 		t.Fatalf("binding %q: %v", key, refusal)
@@ -119,7 +122,7 @@ func TestAnEmptyIndexMatchesNothing(t *testing.T) {
 }
 
 func TestOnlyHeadersLooksBeyondTheKey(t *testing.T) {
-	for name, want := range map[string]bool{"direct": true, "fanout": true, "topic": true, "headers": false} {
+	for name, want := range map[string]bool{"direct": true, "fanout": true, "topic": true, "headers": false, "x-jms-topic": false} {
 		if got := empty(t, name).ByKey(); got != want {
 			t.Errorf("%s: ByKey is %v", name, got)
 		}

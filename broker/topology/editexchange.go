@@ -41,8 +41,11 @@ func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by 
 			return meta.Txn{}, protocol.NotFound("no vhost '%s'", d.VHost)
 		}
 		kind, known := matching.Lookup(d.Type)
-		if !known || kind.Helper && !e.finalised() {
+		if !known {
 			return meta.Txn{}, protocol.PreconditionFailed("unknown exchange type '%s'", d.Type)
+		}
+		if routing := kind.Routing(d.Arguments); routing.Recent && !e.finalised() {
+			return meta.Txn{}, protocol.PreconditionFailed("unknown exchange type '%s' until the upgrade is finalised", routing.Name)
 		}
 		if refusal := DefaultExchange(d.Name); refusal != nil {
 			return meta.Txn{}, refusal

@@ -77,3 +77,18 @@ func TestAnExchangeOfFederationWaitsForTheUpgrade(t *testing.T) {
 		}
 	}
 }
+
+// TestAnExchangeOfJMSWaitsForTheUpgrade, alone or within a delaying exchange.
+func TestAnExchangeOfJMSWaitsForTheUpgrade(t *testing.T) {
+	arguments := protocol.Table{field("x-delayed-type", "x-jms-topic")}.Raw()
+	for _, old := range []bool{true, false} {
+		w := newWorld(t, func(o *Options) { o.Old = func() bool { return old } })
+		for _, kind := range []string{"x-jms-topic", "x-delayed-message"} {
+			d := ExchangeDeclaration{VHost: "/", Name: kind, Type: kind, Durable: true, Arguments: arguments}
+			err := w.DeclareExchange(t.Context(), d, Unlimited("u"), func(error) {})
+			if old != (err != nil) || old && !strings.Contains(err.Error(), "'x-jms-topic' until the upgrade is finalised") {
+				t.Errorf("%s, before the upgrade is finalised %v: %v", kind, old, err)
+			}
+		}
+	}
+}

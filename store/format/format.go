@@ -43,6 +43,7 @@ const (
 	//   - bundles, in which a record travels to a node once for all its consumers there
 	//   - long ledgers that snapshots have in pages, one confirm for a publish of several runs, and delays that catch up second by second
 	//   - lanes that are packed sooner in a group with many queues
+	//   - exchanges of the types x-federation-upstream and x-jms-topic
 	//   - the value log, which holds the data of long entries
 	V3 Version = 3
 	// Newest is the highest format that this program knows.

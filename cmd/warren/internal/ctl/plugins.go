@@ -22,7 +22,7 @@ const eventPlugin = "rabbitmq_event_exchange"
 var (
 	builtIn  = httpapi.BuiltInPlugins()
 	notThere = strings.Fields("rabbitmq_amqp1_0 rabbitmq_exchange_federation rabbitmq_federation rabbitmq_federation_common rabbitmq_federation_management " +
-		"rabbitmq_federation_prometheus rabbitmq_jms_topic_exchange rabbitmq_mqtt rabbitmq_peer_discovery_aws " +
+		"rabbitmq_federation_prometheus rabbitmq_mqtt rabbitmq_peer_discovery_aws " +
 		"rabbitmq_peer_discovery_consul rabbitmq_peer_discovery_etcd " +
 		"rabbitmq_queue_federation rabbitmq_sharding rabbitmq_shovel rabbitmq_shovel_management rabbitmq_shovel_prometheus " +
 		"rabbitmq_stomp rabbitmq_stream rabbitmq_stream_management rabbitmq_top rabbitmq_tracing rabbitmq_web_mqtt " +

@@ -51,7 +51,7 @@ function add(at) {
     fields: [
       { name: 'vhost', label: 'Virtual host', value: at.vhost || '/', required: true },
       { name: 'name', label: 'Name', required: true },
-      { name: 'type', label: 'Type', kind: 'choice', choices: ['direct', 'fanout', 'topic', 'headers', 'x-consistent-hash', 'x-delayed-message', 'x-local-random', 'x-message-deduplication', 'x-modulus-hash', 'x-random', 'x-recent-history'] },
+      { name: 'type', label: 'Type', kind: 'choice', choices: ['direct', 'fanout', 'topic', 'headers', 'x-consistent-hash', 'x-delayed-message', 'x-jms-topic', 'x-local-random', 'x-message-deduplication', 'x-modulus-hash', 'x-random', 'x-recent-history'] },
       { name: 'durable', label: 'Durable', kind: 'check', value: true, hint: 'It is there after a restart.' },
       { name: 'auto_delete', label: 'Delete with its last binding', kind: 'check' },
       { name: 'internal', label: 'Internal', kind: 'check', hint: 'Nobody can publish to it; other exchanges can be bound to it.' },
