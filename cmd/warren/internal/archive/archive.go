@@ -124,7 +124,7 @@ func (r *Result) readQueues(log *entries.Store, id uint64, set *queue.Set, names
 				record, err = cached.bytes.Read(span.Offset, span.Length)
 			}
 			if err == nil {
-				err = r.opener.parse(record, m.VHost, uint64(q), &m.Message)
+				err = r.opener.parse(record, uint64(q), &m)
 			}
 			if r.closed(err, &m.Message) {
 				continue

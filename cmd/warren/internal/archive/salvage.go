@@ -41,14 +41,14 @@ func (r *Result) salvage(log *entries.Store, from uint64, set *queue.Set, names 
 	var failed error
 	show := func(to queue.ID, record []byte) {
 		m := placed(to, set, names)
-		if err := r.opener.parse(record, m.VHost, 0, &m.Message); err != nil {
+		if err := r.opener.parse(record, 0, &m); err != nil {
 			if !r.closed(err, &m.Message) {
 				r.Missed++
 			}
 			return
 		}
 		if m.Queue == "" && len(m.Exchange) == 0 {
-			m.Queue = string(m.RoutingKey) // of the default exchange; its vhost is not known
+			m.Queue = string(m.RoutingKey) // of the default exchange
 		}
 		if id := m.VHost + "\x00" + m.Queue; !queues[id] {
 			queues[id] = true

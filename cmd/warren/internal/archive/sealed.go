@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
@@ -23,16 +24,21 @@ func newOpener(names *topology.Catalog, master sealing.Service) *opener {
 	return &opener{names: names, pairs: keys.Pairs()}
 }
 
-// parse reads a record. If its vhost's keys are unavailable, it returns a closedError, and m has what can be read without them. An unknown
-// vhost is "", an unknown queue 0.
-func (o *opener) parse(record []byte, vhost string, queue uint64, m *message.Message) error {
-	err := message.Parse(record, m)
-	if !errors.Is(err, message.ErrSealed) {
+// parse reads a record into m, which has its vhost if that is known. If the vhost's keys are unavailable, it returns a closedError, and m has
+// what can be read without them. An unknown queue is 0.
+func (o *opener) parse(record []byte, queue uint64, m *jsonline.Message) error {
+	err := message.Parse(record, &m.Message)
+	switch {
+	case !errors.Is(err, message.ErrSealed):
 		return err
+	case m.VHost == "":
+		return o.unsealAny(record, m)
 	}
-	if vhost == "" {
-		return o.parseAny(record, m)
-	}
+	return o.unseal(record, m.VHost, queue, &m.Message)
+}
+
+// unseal reads a sealed record with the keys of a vhost.
+func (o *opener) unseal(record []byte, vhost string, queue uint64, m *message.Message) error {
 	p, closed := o.pairs.Of(o.names.VHost(vhost))
 	if closed != nil {
 		return &closedError{vhost, closed}
@@ -43,12 +49,15 @@ func (o *opener) parse(record []byte, vhost string, queue uint64, m *message.Mes
 	return p.Parse(record, queue, m)
 }
 
-// parseAny reads a record of an unknown vhost, by trying each encrypted one.
-func (o *opener) parseAny(record []byte, m *message.Message) error {
+// unsealAny reads a record of an unknown vhost, by trying each encrypted one. It gives m the vhost whose keys fit, so that an import
+// does not put the message where others can read it.
+func (o *opener) unsealAny(record []byte, m *jsonline.Message) error {
 	err := message.ErrSealed
 	o.names.VHosts(func(v *topology.VHost) bool {
 		if v.Encrypted() {
-			err = o.parse(record, v.Name, 0, m)
+			if err = o.unseal(record, v.Name, 0, &m.Message); err == nil {
+				m.VHost = v.Name
+			}
 		}
 		return err != nil
 	})
