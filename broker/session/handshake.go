@@ -159,7 +159,7 @@ func (r *reader) start() error {
 
 // refuseLogin reports a failed login to a client that supports authentication_failure_close. For other clients it closes the socket after a delay.
 func (r *reader) refuseLogin(mechanism string, err error) error {
-	r.env.Logins.Warn().Uint64("conn", r.id).Str("peer", r.conn.RemoteAddr().String()).Str("user", r.principal.Name()).Str("mechanism", mechanism).Err(err).Msg("login refused")
+	r.logger.in(&r.env.Logins).Warn().Str("user", r.principal.Name()).Str("mechanism", mechanism).Err(err).Msg("login refused")
 	switch {
 	case errors.Is(err, auth.ErrMechanism):
 		return protocol.Errorf(protocol.CodeCommandInvalid, "%s", err)

@@ -47,7 +47,7 @@ func (r *reader) stopExpiry() {
 // RabbitMQ: consumers whose queue the user may no longer read are cancelled.
 func (r *reader) updateSecret(m *protocol.ConnectionUpdateSecret) {
 	if _, err := r.principal.Renew(auth.Secret(m.NewSecret)); err != nil {
-		r.env.Logins.Warn().Uint64("conn", r.id).Str("user", r.principal.Name()).Err(err).Msg("a new secret is refused")
+		r.logger.in(&r.env.Logins).Warn().Str("user", r.principal.Name()).Err(err).Msg("a new secret is refused")
 		r.dismiss(protocol.Errorf(protocol.CodeNotAllowed, "New secret was refused by one of the backends"), m.ID())
 		return
 	}

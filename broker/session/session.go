@@ -119,7 +119,7 @@ type Session struct {
 	name   string // its remote and local address
 	local  bool   // the broker itself is the client: it is not counted
 	id     uint64 // of the consumer half; the publisher half is id+1
-	logger zerolog.Logger
+	logger connLog
 	reader reader
 	writer writer
 
@@ -165,13 +165,13 @@ type Session struct {
 
 // New makes a session for an accepted connection. Serve runs it.
 func New(env *Env, conn net.Conn) *Session {
-	id := env.Numbers.Add(2)
+	id, peer := env.Numbers.Add(2), conn.RemoteAddr().String()
 	s := &Session{
-		env: env, conn: &traffic{Conn: conn}, id: id, began: time.Now(), name: conn.RemoteAddr().String() + " -> " + conn.LocalAddr().String(), tallies: map[uint16]*tally{},
+		env: env, conn: &traffic{Conn: conn}, id: id, began: time.Now(), name: peer + " -> " + conn.LocalAddr().String(), tallies: map[uint16]*tally{},
 		torn: make(chan struct{}), written: make(chan struct{}), ended: make(chan struct{}),
 	}
 	s.room = sync.NewCond(&s.mu)
-	s.logger = env.Logger.With().Uint64("conn", id).Str("peer", conn.RemoteAddr().String()).Logger()
+	s.logger = connLog{&env.Logger, id, peer}
 	s.frameMax = max(env.InitialFrameMax, protocol.FrameMinSize)
 	s.reader.init(s)
 	s.writer.init(s)

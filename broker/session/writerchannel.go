@@ -228,7 +228,7 @@ func (w *writer) failChannel(c *channel, refusal *protocol.Error) {
 		return
 	}
 	c.failed.Store(true) // the reader discards any partly read message
-	w.env.Channels.Warn().Uint64("conn", w.id).Str("peer", w.conn.RemoteAddr().String()).Uint16("channel", c.number).Uint16("code", refusal.Code).Str("reason", refusal.Text).Stringer("method", refusal.Method).Msg("channel closed")
+	w.logger.in(&w.env.Channels).Warn().Uint16("channel", c.number).Uint16("code", refusal.Code).Str("reason", refusal.Text).Stringer("method", refusal.Method).Msg("channel closed")
 	c.closed.refused.Store(true)
 	last := newSlot(c.number)
 	w.promiseAnswer(o, last)
