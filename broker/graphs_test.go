@@ -93,6 +93,9 @@ func newGraph(t *testing.T, seed uint64) *graph {
 				continue
 			}
 			b.Arguments = protocol.Table{{Key: "key", Value: b.Key}}.Raw()
+			if editor.Catalog().VHost("/").Exchange(name).Type == "x-jms-topic" {
+				b.Arguments = protocol.Table{{Key: "rjms_erlang_selector", Value: `{'=',{'ident',<<"key">>},<<"` + b.Key + `">>}.`}}.Raw()
+			}
 			g.must(editor.Bind(t.Context(), b, anybody, nil))
 			fmt.Fprintf(&g.text, "%s -%s-> %s\n", name, b.Key, b.Destination)
 		}
