@@ -2,43 +2,69 @@ package selector
 
 import (
 	"errors"
-	"fmt"
-	"regexp"
-	"strings"
+	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/erlang"
 )
 
+// likePattern is the characters that a string must have, and wildcards. A regular expression would take kilobytes for each binding.
+type likePattern []rune
+
+// The wildcards, which are no characters.
+const (
+	anyOne  = -1 // _
+	anyMany = -2 // %
+)
+
 // compileLike compiles SQL's LIKE. It is unknown for anything but a string.
 func compileLike(term, patternTerm, escapeTerm any) (Selector, error) {
-	pattern, isText := patternTerm.(string)
+	written, isText := patternTerm.(string)
 	escape, _ := escapeTerm.(string)
-	if !isText || escapeTerm != erlang.Symbol("no_escape") && len([]rune(escape)) != 1 {
+	if !isText || escapeTerm != erlang.Symbol("no_escape") && utf8.RuneCountInString(escape) != 1 {
 		return nil, errors.New("like needs a string as its pattern, and one character or no_escape after it")
 	}
-	expression, err := regexp.Compile(likeExpression(pattern, escape))
-	if err != nil {
-		return nil, fmt.Errorf("the pattern of like: %w", err)
-	}
-	return compileUnary(func(v value) value { return truthIf(v.kind == text, expression.Match(v.text)) }, term)
+	pattern := parseLike([]rune(written), escape)
+	return compileUnary(func(v value) value { return truthIf(v.kind == text, pattern.matches(v.text)) }, term)
 }
 
-// likeExpression translates a pattern into a regular expression: _ is any character and % any number of them, unless escape precedes them.
-func likeExpression(pattern, escape string) string {
-	var out strings.Builder
-	characters := []rune(pattern)
-	for i := 0; i < len(characters); i++ {
-		switch c := string(characters[i]); {
-		case c == escape && i+1 < len(characters):
+// parseLike finds the wildcards: each _ and % that escape does not precede.
+func parseLike(written []rune, escape string) (pattern likePattern) {
+	for i := 0; i < len(written); i++ {
+		c := written[i]
+		switch {
+		case string(c) == escape && i+1 < len(written):
 			i++
-			out.WriteString(regexp.QuoteMeta(string(characters[i])))
-		case c == "_":
-			out.WriteString(".")
-		case c == "%":
-			out.WriteString(".*")
+			c = written[i]
+		case c == '_':
+			c = anyOne
+		case c == '%':
+			c = anyMany
+		}
+		pattern = append(pattern, c)
+	}
+	return pattern
+}
+
+// matches reports whether the pattern covers all of s. After a mismatch only the last % takes one more character: it can take whatever an
+// earlier one could.
+func (p likePattern) matches(s []byte) bool {
+	var behindMany likePattern // what follows the last %, and where that was tried
+	var tried []byte
+	for len(p) > 0 || len(s) > 0 {
+		c, size := utf8.DecodeRune(s)
+		switch {
+		case len(p) > 0 && p[0] == anyMany:
+			p = p[1:]
+			behindMany, tried = p, s
+		case len(p) > 0 && size > 0 && (p[0] == anyOne || p[0] == c):
+			p, s = p[1:], s[size:]
+		case len(tried) == 0:
+			return false
 		default:
-			out.WriteString(regexp.QuoteMeta(c))
+			_, size = utf8.DecodeRune(tried)
+			tried = tried[size:]
+			p, s = behindMany, tried
 		}
 	}
-	return "^(?s:" + out.String() + ")$"
+	return true
 }

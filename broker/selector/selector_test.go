@@ -86,7 +86,7 @@ func TestSelectorsThatAreRefused(t *testing.T) {
 
 func TestALongChainOfAlternativesAllocatesNothing(t *testing.T) {
 	const alternatives = 2000
-	s, err := Compile(term(strings.Repeat("{'or',", alternatives) + `{'in',$octets,["a"]}` + strings.Repeat(`,{'=',$word,"no"}}`, alternatives)))
+	s, err := Compile(term(strings.Repeat("{'or',", alternatives) + `{'in',$octets,["a"]}` + strings.Repeat(`,{like,$word,"%x","!"}}`, alternatives)))
 	if err != nil {
 		t.Fatal(err)
 	}
