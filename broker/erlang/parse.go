@@ -18,18 +18,16 @@ type Tuple []any
 
 // termParser reads a term.
 type termParser struct {
-	text  string
-	at    int
-	depth int
+	text     string
+	at       int
+	depth    int
+	depthMax int
 }
 
-// depthMax is how deep a term may be nested. Each OR of a JMS selector adds a level.
-const depthMax = 10_000
-
 // Parse parses one term, optionally followed by a dot. A term is a Symbol, a Tuple, a list as []any, a string or binary as string, an int64
-// or a float64.
-func Parse(text string) (any, error) {
-	p := termParser{text: text}
+// or a float64. It may be nested depthMax deep.
+func Parse(text string, depthMax int) (any, error) {
+	p := termParser{text: text, depthMax: depthMax}
 	term, err := p.term()
 	if err != nil {
 		return nil, fmt.Errorf("at character %d: %w", p.at+1, err)
@@ -62,7 +60,7 @@ func (p *termParser) term() (any, error) {
 	defer func() { p.depth-- }()
 	rest := p.rest()
 	switch {
-	case p.depth > depthMax:
+	case p.depth > p.depthMax:
 		return nil, errors.New("it is nested too deep")
 	case rest == "":
 		return nil, errors.New("the term does not end")

@@ -18,7 +18,7 @@ func TestParse(t *testing.T) {
 		"-1.0E-5":                       -1e-5,
 		"{ a ,[1, {}] } % why\n . % so": Tuple{Symbol("a"), []any{int64(1), Tuple(nil)}},
 	} {
-		if got, err := Parse(text); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := Parse(text, 100); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %#v, %v; want %#v", text, got, err, want)
 		}
 	}
@@ -26,17 +26,17 @@ func TestParse(t *testing.T) {
 
 func TestParseSaysWhereATermIsWrong(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                           "at character 1: the term does not end",
-		"{a b}":                      "at character 4: a comma or } is missing",
-		"[1, X]":                     "at character 5: 'X' begins no",
-		"a. b":                       "at character 4: there is more than one term",
-		`{"a}`:                       "at character 2: this text does not end",
-		`<<"a">`:                     "does not end in >>",
-		"[9223372036854775808]":      "at character 2: this number is too large",
-		"1.0e999":                    "this number is too large",
-		strings.Repeat("[", 100_000): "nested too deep",
+		"":                       "at character 1: the term does not end",
+		"{a b}":                  "at character 4: a comma or } is missing",
+		"[1, X]":                 "at character 5: 'X' begins no",
+		"a. b":                   "at character 4: there is more than one term",
+		`{"a}`:                   "at character 2: this text does not end",
+		`<<"a">`:                 "does not end in >>",
+		"[9223372036854775808]":  "at character 2: this number is too large",
+		"1.0e999":                "this number is too large",
+		strings.Repeat("[", 101): "nested too deep",
 	} {
-		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Parse(text, 100); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40s: got %v, want %q", text, err, want)
 		}
 	}
@@ -46,12 +46,12 @@ func TestParseSaysWhereATermIsWrong(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add(`{'and',[<<"a\"">>,"b"],-1.5E3} % c`)
 	f.Fuzz(func(t *testing.T, text string) {
-		_, _ = Parse(text)
+		_, _ = Parse(text, 100)
 		if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
 			return // written with escapes that neither queries nor selectors use
 		}
 		written := "{" + Atom(text) + "," + quote(text, '"') + "}."
-		if got, err := Parse(written); err != nil || !reflect.DeepEqual(got, Tuple{Symbol(text), text}) {
+		if got, err := Parse(written, 100); err != nil || !reflect.DeepEqual(got, Tuple{Symbol(text), text}) {
 			t.Errorf("%s is read as %#v, %v", written, got, err)
 		}
 	})

@@ -22,12 +22,15 @@ type Selector func(headers protocol.RawTable) value
 // sizeMax is the length of the longest selector, in bytes. Every publisher of the exchange pays for it.
 const sizeMax = 128 << 10
 
+// depthMax is how deep a selector may be nested. Each OR adds a level.
+const depthMax = 10_000
+
 // Compile returns the selector that a term describes.
 func Compile(text string) (Selector, error) {
 	if len(text) > sizeMax {
 		return nil, fmt.Errorf("it has %d bytes, and may have %d", len(text), sizeMax)
 	}
-	term, err := erlang.Parse(text)
+	term, err := erlang.Parse(text, depthMax)
 	if err != nil {
 		return nil, err
 	}

@@ -66,17 +66,18 @@ func TestConditions(t *testing.T) {
 
 func TestSelectorsThatAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		`size > 2`:                     "at character 6",
-		`{xor,true,true}`:              `no operator "xor" with 2 operands`,
-		`{'=',1}`:                      `no operator "=" with 1 operands`,
-		`{'and',true,maybe}`:           "an operand is no",
-		`{'between',1,[],2}`:           "an operand is no",
-		`{ident,1}`:                    "no string",
-		`{in,$two,[2]}`:                "list of strings",
-		`{in,$two,"2"}`:                "list of strings",
-		`{like,$two,"a","!!"}`:         "one character",
-		`{like,$two,2,no_escape}`:      "a string as its pattern",
-		strings.Repeat(" ", sizeMax+1): "may have 131072",
+		`size > 2`:                      "at character 6",
+		`{xor,true,true}`:               `no operator "xor" with 2 operands`,
+		`{'=',1}`:                       `no operator "=" with 1 operands`,
+		`{'and',true,maybe}`:            "an operand is no",
+		`{'between',1,[],2}`:            "an operand is no",
+		`{ident,1}`:                     "no string",
+		`{in,$two,[2]}`:                 "list of strings",
+		`{in,$two,"2"}`:                 "list of strings",
+		`{like,$two,"a","!!"}`:          "one character",
+		`{like,$two,2,no_escape}`:       "a string as its pattern",
+		strings.Repeat("{", depthMax+1): "nested too deep",
+		strings.Repeat(" ", sizeMax+1):  "may have 131072",
 	} {
 		if _, err := Compile(term(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40s: got %v, want %q", text, err, want)

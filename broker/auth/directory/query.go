@@ -32,9 +32,12 @@ type Query func(*evaluation) (bool, error)
 // words is a query that yields strings, of which one must match.
 type words func(*evaluation) ([]string, error)
 
+// depthMax is how deep a query may be nested.
+const depthMax = 100
+
 // ParseQuery parses a query in the syntax of RabbitMQ's configuration.
 func ParseQuery(text string) (Query, error) {
-	term, err := erlang.Parse(text)
+	term, err := erlang.Parse(text, depthMax)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +52,7 @@ type Tag struct {
 
 // ParseTags reads a list of tags with their queries: [{administrator, QUERY}, ...].
 func ParseTags(text string) (tags []Tag, err error) {
-	term, err := erlang.Parse(text)
+	term, err := erlang.Parse(text, depthMax)
 	if err != nil {
 		return nil, err
 	}

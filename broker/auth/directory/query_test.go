@@ -22,7 +22,7 @@ func TestQueriesOfTheManual(t *testing.T) {
 	}
 	for text, why := range map[string]string{
 		``: "does not end", `true`: "no query", `{constant, maybe}`: "no query {constant", `{in_group}`: "no query {in_group", `{constant, true`: "missing", `{constant, true} x`: "more than one",
-		`{match, "a"}`: "no query {match", `{'and', {constant, true}}`: "list of queries", `{exists, "x}`: "does not end", strings.Repeat("{'not', ", 20_000): "too deep",
+		`{match, "a"}`: "no query {match", `{'and', {constant, true}}`: "list of queries", `{exists, "x}`: "does not end", strings.Repeat("{'not', ", 200): "too deep",
 	} {
 		if _, err := ParseQuery(text); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%.40s: %v", text, err)
