@@ -14,32 +14,33 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// blobDisk is a disk on which only blob files take space.
-type blobDisk struct {
+// smallDisk is a disk on which only the files with one ending take space.
+type smallDisk struct {
 	vfs.FS
+	ending     string
 	size       atomic.Int64
 	overfilled atomic.Bool
 }
 
 // Remove notes whether the disk has held more than its size: nothing else frees space.
-func (d *blobDisk) Remove(name string) error {
+func (d *smallDisk) Remove(name string) error {
 	if size := d.size.Load(); size > 0 && d.used() > size {
 		d.overfilled.Store(true)
 	}
 	return d.FS.Remove(name)
 }
 
-func (d *blobDisk) used() (bytes int64) {
+func (d *smallDisk) used() (bytes int64) {
 	names, _ := d.List("data") // none before it is created
 	for _, name := range names {
-		if info, err := d.Stat(d.PathJoin("data", name)); err == nil && strings.HasSuffix(name, blobEnding) {
+		if info, err := d.Stat(d.PathJoin("data", name)); err == nil && strings.HasSuffix(name, d.ending) {
 			bytes += info.Size()
 		}
 	}
 	return bytes
 }
 
-func (d *blobDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+func (d *smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: uint64(max(d.size.Load()-d.used(), 0))}, nil
 }
 
@@ -51,8 +52,8 @@ func blobKey(i int) []byte {
 }
 
 // fullOfBlobs returns a store with blobCount blob files, and no free space but its reserve.
-func fullOfBlobs(t *testing.T) (*Store, *blobDisk) {
-	d := &blobDisk{FS: vfs.NewMem()}
+func fullOfBlobs(t *testing.T) (*Store, *smallDisk) {
+	d := &smallDisk{FS: vfs.NewMem(), ending: blobEnding}
 	s := openAt(t, d)
 	t.Cleanup(func() { must(t, s.Close()) })
 	value, random := make([]byte, blobBytes/blobValues), rand.NewChaCha8([32]byte{})

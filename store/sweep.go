@@ -117,7 +117,7 @@ func (s *Store) free(sparse []*valueFile) (err error) {
 	}
 	w.dead = w.dead[:kept]
 	for i, f := range sparse {
-		if len(live[i]) > 0 && f.number > pinned && err == nil {
+		if len(live[i]) > 0 && f.number > pinned && err == nil && f.fits(s.disk.free()) { // the flush and each packed file take room
 			err = s.pack(f, live[i])
 		}
 	}
@@ -236,7 +236,7 @@ func (s *Store) sparseFiles(now time.Time) (due []*valueFile, waits bool) {
 		switch {
 		case excess <= 0 || len(due) == most:
 			return due, waits
-		case uint64(f.live+f.live/4) > free, !s.sweeper.hurry && now.Sub(f.sparse) < sweepDelay:
+		case !f.fits(free), !s.sweeper.hurry && now.Sub(f.sparse) < sweepDelay:
 			waits = true
 		default:
 			due = append(due, f.valueFile)
@@ -245,6 +245,9 @@ func (s *Store) sparseFiles(now time.Time) (due []*valueFile, waits bool) {
 	}
 	return due, waits
 }
+
+// fits reports whether free bytes hold the packed file, and a quarter more for what else is written meanwhile.
+func (f *valueFile) fits(free uint64) bool { return uint64(f.live+f.live/4) <= free }
 
 // excessGarbage returns the files that may be packed, and by how many bytes their garbage exceeds what is tolerated.
 func (s *Store) excessGarbage() (list []sparseFile, excess int64) {

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/warrenmq/warren/store/keys"
+	"github.com/warrenmq/warren/store/values"
 )
 
 // history is a store that is changed at random, and every state that it has had.
@@ -263,5 +264,24 @@ func TestAClosedStoreLeavesNoDeadFiles(t *testing.T) {
 	before := valueBytes(t, fs)
 	if must(t, s.Close()); before != 24*4<<10 || valueBytes(t, fs) != 4*4<<10 {
 		t.Errorf("%d bytes, then %d", before, valueBytes(t, fs))
+	}
+}
+
+// TestPackingDoesNotFillTheDisk, although each file would fit: a write that fails would end the process.
+func TestPackingDoesNotFillTheDisk(t *testing.T) {
+	const file, live = smallMemTable / 2, smallMemTable / 2 * 3 / 4
+	for free, packs := range map[int64]bool{live - 1: false, 2 * file: true} {
+		d := &smallDisk{FS: vfs.NewMem(), ending: values.Ending}
+		s := openSmall(t, d)
+		s.reclaimer.room = file / 4 // as with messages that are larger than the reserve
+		s.appendEntries(1, 0, 4*packFiles)
+		d.size.Store(d.used() + free)
+		for index := uint64(0); index < 4*packFiles; index += 4 {
+			s.removeEntries(1, index, index+1)
+		}
+		if s.sweepAll(t); d.overfilled.Load() || (d.used() < packFiles*(live+100)) != packs {
+			t.Errorf("with %d bytes free, %d stay; more was written than the disk holds: %v", free, d.used(), d.overfilled.Load())
+		}
+		must(t, s.Close())
 	}
 }
