@@ -96,6 +96,32 @@ func TestValuesAreThereAtOnceAndAfterACrash(t *testing.T) {
 	must(t, errors.Join(l.Close(), crashed.Close()))
 }
 
+// TestValuesThatArriveDuringASyncWaitForTheNext, and so does the name of their file.
+func TestValuesThatArriveDuringASyncWaitForTheNext(t *testing.T) {
+	for _, c := range []struct {
+		during errorfs.OpKind
+		round  int
+	}{{errorfs.OpFileSync, 0}, {errorfs.OpFileSyncData, 1}} { // the sync of the directory; that of a file whose name is on the disk
+		fs, all, round := vfs.NewCrashableMem(), stored{}, 0
+		var l *Log
+		l = open(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == c.during && round == c.round {
+				all.add(l, 4)
+				all.check(t, l) // waits until they are written
+			}
+			return nil
+		})))
+		for ; round <= c.round; round++ {
+			all.add(l, 1)
+			must(t, l.Sync())
+		}
+		must(t, l.Sync())
+		crashed := open(t, fs.CrashClone(vfs.CrashCloneCfg{}))
+		all.check(t, crashed)
+		must(t, errors.Join(l.Close(), crashed.Close()))
+	}
+}
+
 // TestAFileIsReusedUnderANewNumber, and its old values are then unreadable, not wrong.
 func TestAFileIsReusedUnderANewNumber(t *testing.T) {
 	fs, all := vfs.NewMem(), stored{}
@@ -144,13 +170,17 @@ func TestAFileThatIsReadIsNotFreed(t *testing.T) {
 	must(t, l.Close())
 }
 
-// TestACopyOutlivesTheReuseOfFiles, also where it is made of links.
+// TestACopyOutlivesTheReuseOfFiles, also where it is made of links, which a later process does not know of.
 func TestACopyOutlivesTheReuseOfFiles(t *testing.T) {
-	for _, link := range []bool{false, true} {
+	for _, c := range []struct{ link, restart bool }{{false, false}, {true, false}, {true, true}} {
 		fs, all := vfs.NewMem(), stored{}
 		l := open(t, fs)
 		all.add(l, 10)
-		must(t, errors.Join(fs.MkdirAll("/copy", 0o700), l.CopyTo("/copy", link)))
+		must(t, errors.Join(fs.MkdirAll("/copy", 0o700), l.CopyTo("/copy", c.link)))
+		if c.restart {
+			must(t, l.Close())
+			l = open(t, fs)
+		}
 		l.Seal()
 		must(t, l.Sync())
 		for _, number := range l.Files() {
@@ -163,6 +193,22 @@ func TestACopyOutlivesTheReuseOfFiles(t *testing.T) {
 		must(t, err)
 		all.check(t, copied)
 		must(t, copied.Close())
+	}
+}
+
+// TestACopyLeavesOutAFileThatIsDroppedMeanwhile, and does not fail.
+func TestACopyLeavesOutAFileThatIsDroppedMeanwhile(t *testing.T) {
+	var l *Log
+	l = open(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Path == "/copy/000001.values" {
+			l.Remove(2)
+		}
+		return nil
+	})))
+	stored{}.add(l, 12)
+	must(t, errors.Join(l.FS.MkdirAll("/copy", 0o700), l.CopyTo("/copy", false), l.Close()))
+	if copied, err := l.FS.List("/copy"); len(copied) != 2 {
+		t.Error(copied, err)
 	}
 }
 
@@ -258,6 +304,22 @@ func TestDamageIsNeverTakenForAValue(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestACutFileIsNotPacked, and is read again once an intact one has taken its place.
+func TestACutFileIsNotPacked(t *testing.T) {
+	fs, all := vfs.NewMem(), stored{}
+	l := open(t, fs)
+	refs := all.add(l, 4)
+	must(t, l.Sync())
+	var whole []byte
+	rewrite(t, fs, "/000001.values", func(content []byte) []byte { whole = content; return content[:fileBytes-1] })
+	if err := l.Pack(1, refs[2:]); !errors.Is(err, ErrUnreadable) || names(t, fs) != "000001.values" {
+		t.Error(names(t, fs), err)
+	}
+	rewrite(t, fs, "/000001.values", func([]byte) []byte { return whole })
+	all.check(t, l)
+	must(t, l.Close())
 }
 
 // FuzzPackedFile reads any bytes as a packed file.
