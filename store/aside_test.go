@@ -31,8 +31,9 @@ func TestSetAside(t *testing.T) {
 	s.Commit(b, func() { close(written) })
 	<-written
 	must(s.Close())
-	must(os.WriteFile(filepath.Join(dir, "warren.conf"), nil, 0o600))
-	must(os.WriteFile(filepath.Join(dir, "node-id"), nil, 0o600))
+	for _, name := range []string{"warren.conf", "node-id", "000001.values", "000002-1.values", "000002-2.values.tmp"} {
+		must(os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+	}
 	before, err := filepath.Glob(filepath.Join(dir, "*"))
 	must(err)
 	to, err := SetAside(dir, "damaged", "node-id", "missing")
@@ -99,4 +100,21 @@ func TestFinishAside(t *testing.T) {
 	finds(to, false)
 	write("synced", "")
 	finds("", true)
+}
+
+// TestOnlyAKeptCopySharesItsValues: it must take no space, and a backup must survive a bad sector.
+func TestOnlyAKeptCopySharesItsValues(t *testing.T) {
+	dir, backup := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	s, err := Open(dir, smallOptions(t, nil))
+	must(t, err)
+	s.appendEntries(1, 0, 4)
+	kept, err := s.KeepCopy("kept")
+	must(t, errors.Join(err, s.Checkpoint(backup), s.Close()))
+	original, err := os.Stat(filepath.Join(dir, "000001.values"))
+	must(t, err)
+	for _, to := range []string{kept, backup} {
+		if copied, err := os.Stat(filepath.Join(to, "000001.values")); err != nil || os.SameFile(original, copied) != (to == kept) {
+			t.Errorf("%s shares the file: %v, %v", to, os.SameFile(original, copied), err)
+		}
+	}
 }

@@ -54,6 +54,23 @@ func TestASyncedLogHasAllItsBytes(t *testing.T) {
 	}
 }
 
+// TestAFullBufferIsWrittenAfterItsValues, although nobody has asked for a sync: the disk may keep any write.
+func TestAFullBufferIsWrittenAfterItsValues(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	long, err := values.Open(values.Options{FS: fs, Dir: "/", FileBytes: 100})
+	must(t, err)
+	file, err := fs.Create("/000001.log", logCategory)
+	must(t, err)
+	log := newLogFile(file, "/000001.log", &disk{now: time.Now, values: long})
+	long.Append([]byte("value"), 0)
+	_, err = log.Write(make([]byte, logBuffer))
+	must(t, err)
+	if info, err := fs.CrashClone(vfs.CrashCloneCfg{}).Stat("/000001.values"); err != nil || info.Size() == 0 {
+		t.Errorf("the value is not on the disk: %v", err)
+	}
+	must(t, errors.Join(log.Close(), long.Close()))
+}
+
 // countedFile counts the writes that grow a file, and all bytes. Beyond room it fails, after writing what fits.
 type countedFile struct {
 	vfs.File

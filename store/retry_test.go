@@ -13,6 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/warrenmq/warren/store/values"
 )
 
 const testPatience = 30 * time.Second
@@ -79,6 +81,31 @@ func outlasts(t *testing.T, o *outage, length time.Duration) {
 		t.Errorf("%d bytes, %v; the log names the error: %v", len(got), err, said.Load())
 	}
 	must(t, s.Close())
+}
+
+// TestTheValueLogIsWaitedForToo. Without patience the read fails, but only an input/output error is damage.
+func TestTheValueLogIsWaitedForToo(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openSmall(t, fs)
+	s.appendEntries(1, 0, 1)
+	must(t, s.Close())
+	for _, kind := range []errorfs.OpKind{errorfs.OpOpen, errorfs.OpFileReadAt} {
+		for _, patience := range []time.Duration{0, testPatience} {
+			synctest.Test(t, func(t *testing.T) {
+				o := &outage{ending: values.Ending, kind: kind, errno: syscall.ENOMEM}
+				s, err := Open("data", Options{
+					FS: errorfs.Wrap(fs, errorfs.InjectorFunc(o.fail)), Patience: patience, ReadOnly: true,
+					Stuck: func(err error) { t.Errorf("it is taken for damage: %v", err) },
+				})
+				must(t, err)
+				o.lasts(time.Minute)
+				if _, ok, err := s.Get(entryKey(1, 0)); ok != (patience > 0) || !ok && !Inaccessible(err) {
+					t.Errorf("operation %v, patience %v: %v, %v", kind, patience, ok, err)
+				}
+				must(t, s.Close())
+			})
+		}
+	}
 }
 
 // TestASectorThatStaysBadIsWaitedForOnce: then it is damage, so that the messages behind it get their turn.

@@ -87,6 +87,14 @@ func (s *Store) entriesIn(r pebble.Reader) (map[string]string, error) {
 	}
 }
 
+// wantEntries checks that r has this many entries, and that all can be read.
+func (s *Store) wantEntries(t *testing.T, r pebble.Reader, count int) {
+	t.Helper()
+	if all, err := s.entriesIn(r); len(all) != count || err != nil {
+		t.Errorf("%d entries, not %d: %v", len(all), count, err)
+	}
+}
+
 func valueBytes(t *testing.T, fs vfs.FS) (total int64) {
 	t.Helper()
 	for _, name := range filesOf(t, fs, values.Ending) {
@@ -232,6 +240,7 @@ func TestADamagedTableFreesNoValues(t *testing.T) {
 		fs := copyOf(whole)
 		flip(t, fs, table, at, 1)
 		s = openSmall(t, fs)
+		must(t, s.free(s.valueFiles.sealedFiles())) // as if the damage had come after they were found sparse
 		s.sweepAll(t)
 		if _, err := s.entriesIn(s.DB); (err == nil) != (at == 10) {
 			t.Errorf("damage at %d: %v", at, err)
@@ -244,6 +253,50 @@ func TestADamagedTableFreesNoValues(t *testing.T) {
 		}
 		must(t, s.Close())
 	}
+}
+
+// TestAFileStaysIfOnlySomeOfItsExtentsAreKnown: the others may have references.
+func TestAFileStaysIfOnlySomeOfItsExtentsAreKnown(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openSmall(t, fs)
+	s.appendEntries(1, 0, 2)
+	s.appendEntries(2, 0, 2)
+	prefix, _ := keys.SplitEntry(entryKey(2, 0))
+	s.set(t, string(keys.Extent(1, prefix)), "damaged")
+	must(t, s.Close())
+	s = openSmall(t, fs)
+	s.removeEntries(1, 0, 2)
+	s.sweepAll(t)
+	s.wantEntries(t, s.DB, 2)
+	must(t, s.Close())
+}
+
+// TestEachGenerationHasItsOwnExtent, so that a start finds the entries of a received snapshot in a file that it shares with older ones.
+func TestEachGenerationHasItsOwnExtent(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openSmall(t, fs)
+	b := s.NewBatch()
+	for number := range uint64(3) {
+		b.SetEntry(keys.Generation{Group: 1, Number: number}.Entry(nil, 5), []byte{1}, make([]byte, smallLong))
+	}
+	b.DeleteRange(entryKey(1, 0), keys.Generations(1, 2))
+	s.CommitAndWait(b)
+	must(t, s.Close())
+	s = openSmall(t, fs)
+	s.sweepAll(t)
+	s.wantEntries(t, s.DB, 1)
+	must(t, s.Close())
+}
+
+// TestOnlyAnEntryCanBeAReference: other values may begin with any byte.
+func TestOnlyAnEntryCanBeAReference(t *testing.T) {
+	s := openSmall(t, vfs.NewMem())
+	for _, marker := range []byte{refMarker, plainRefMarker} {
+		value := string(append([]byte{marker}, make([]byte, refFixed)...))
+		s.set(t, "x", value)
+		s.want(t, "x", value)
+	}
+	must(t, s.Close())
 }
 
 // TestAnEntryThatIsFreedDuringARead is not damaged: it is gone, or has its new value.

@@ -2,10 +2,12 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -284,4 +286,111 @@ func TestPackingDoesNotFillTheDisk(t *testing.T) {
 		}
 		must(t, s.Close())
 	}
+}
+
+// beforeCreating returns a file system that calls do before it creates a file whose path has part in it.
+func beforeCreating(fs vfs.FS, part string, do func()) vfs.FS {
+	return errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && strings.Contains(op.Path, part) {
+			do()
+		}
+		return nil
+	}))
+}
+
+// powerCut returns what a power cut leaves if the file system has just committed its directory.
+func powerCut(t *testing.T, fs *vfs.MemFS) *vfs.MemFS {
+	must(t, syncDirIn(fs, "data"))
+	return fs.CrashClone(vfs.CrashCloneCfg{})
+}
+
+// TestAFileIsNotLookedAtBeforeItsReferencesAreApplied: it would seem dead. No other commit comes between, since that would declare it complete.
+func TestAFileIsNotLookedAtBeforeItsReferencesAreApplied(t *testing.T) {
+	var s *Store
+	var applying atomic.Bool
+	s = openSmall(t, beforeCreating(vfs.NewMem(), ".log", func() {
+		if !applying.Swap(false) {
+			return
+		}
+		if changed, _ := s.valueFiles.takeChanged(); len(changed) > 0 {
+			t.Error("the file is offered to the sweeper")
+		}
+		if s.mu.TryLock() {
+			s.mu.Unlock()
+			t.Error("others may commit")
+		}
+	}))
+	b := s.NewBatch()
+	b.SetEntry(entryKey(1, 0), []byte{1}, make([]byte, smallMemTable))
+	b.Set([]byte("x"), make([]byte, smallMemTable)) // Pebble begins a new log before it applies so much
+	applying.Store(true)
+	if s.CommitLazily(b); applying.Load() {
+		t.Error("no log was begun")
+	}
+	must(t, s.Close())
+}
+
+// TestAFullDiskIsSweptWithoutAFlush, for which it has no room. The removals are on the disk before the files go.
+func TestAFullDiskIsSweptWithoutAFlush(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	s := openSmall(t, &smallDisk{FS: fs})
+	s.appendEntries(1, 0, 8)
+	s.removeEntries(1, 0, 4)
+	if s.sweepAll(t); len(filesOf(t, fs, values.Ending)) != 1 || len(filesOf(t, fs, ".sst")) > 0 {
+		t.Error(filesOf(t, fs, ""))
+	}
+	crashed := openSmall(t, powerCut(t, fs))
+	crashed.wantEntries(t, crashed.DB, 4)
+	must(t, errors.Join(s.Close(), crashed.Close()))
+}
+
+// TestARemovalDuringARoundIsLeftToTheNext: a crash may undo it.
+func TestARemovalDuringARoundIsLeftToTheNext(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	var s *Store
+	s = openSmall(t, beforeCreating(fs, "000001-1.values", func() { s.removeEntries(1, 4, 6) }))
+	s.appendEntries(1, 0, 8)
+	s.removeEntries(1, 0, 2)
+	s.removeEntries(1, 7, 8)
+	s.sweeper.urgent.Store(true)
+	_, _, err := s.sweepRound()
+	must(t, err)
+	crashed := openSmall(t, powerCut(t, fs))
+	crashed.wantEntries(t, crashed.DB, 5)
+	must(t, errors.Join(s.Close(), crashed.Close()))
+}
+
+// TestASnapshotPinsAFileThatIsAboutToBePacked, and an older Snapshot does not lessen that.
+func TestASnapshotPinsAFileThatIsAboutToBePacked(t *testing.T) {
+	s := openSmall(t, vfs.NewMem())
+	older := s.Snapshot()
+	s.appendEntries(1, 0, 8)
+	sparse := []*valueFile{s.valueFiles.files[2]}
+	at := s.Snapshot()
+	s.removeEntries(1, 0, 7)
+	must(t, s.free(sparse))
+	s.sweepAll(t)
+	s.wantEntries(t, at, 8)
+	must(t, errors.Join(older.Close(), at.Close(), s.Close()))
+}
+
+// TestACopyIsWholeThoughAllIsReplacedAndSwept before each of its files.
+func TestACopyIsWholeThoughAllIsReplacedAndSwept(t *testing.T) {
+	const count = 12
+	fs := vfs.NewMem()
+	var s *Store
+	s = openSmall(t, beforeCreating(fs, ".partial", func() {
+		b := s.NewBatch()
+		for index := range uint64(count) {
+			b.ReplaceEntry(entryKey(1, index), []byte{1}, make([]byte, 4<<10))
+		}
+		s.CommitAndWait(b)
+		s.sweepAll(t)
+	}))
+	s.appendEntries(1, 0, count)
+	must(t, errors.Join(s.Checkpoint("copy"), s.Close()))
+	copied, err := Open("copy", smallOptions(t, fs))
+	must(t, err)
+	copied.wantEntries(t, copied.DB, count)
+	must(t, copied.Close())
 }
