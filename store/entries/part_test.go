@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -42,6 +44,25 @@ func TestAPartIsThatOfTheWholeEntry(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestADamagedTableOfStretchesIsDamage: taken for bytes that are gone, it would cost a message that other members have.
+func TestADamagedTableOfStretchesIsDamage(t *testing.T) {
+	const size = 512 << 10
+	fs := vfs.NewMem()
+	db, err := store.Open("data", store.Options{FS: fs})
+	must(t, err)
+	s := New(db, 1)
+	s.fill(1, 1, 1, size)
+	s.write(func(b *store.Batch) { must(t, second(s.PackTo(b, 1, 1, []oplog.Span{{Index: 1, Length: size / 2}}))) })
+	must(t, second(s.Bytes(1))) // waits until it is written
+	f, err := fs.OpenReadWrite("data/000001.values", vfs.WriteCategoryUnspecified)
+	must(t, err)
+	must(t, errors.Join(second(f.WriteAt([]byte{0}, size)), f.Close()))
+	if _, _, err := new(Cursor).Read(s, oplog.Span{Index: 1, Offset: size / 4, Length: 100}); !errors.Is(err, ErrDamaged) {
+		t.Error(err)
+	}
+	must(t, db.Close())
 }
 
 // FuzzFindPacked compares it with an excerpt of the whole entry. shape has the gap before each stretch, and its length.
