@@ -69,8 +69,13 @@ func TestAnExcerptIsRenewedWithItsEntry(t *testing.T) {
 	m := withLargeEntry(t)
 	m.letterAt(t, 0)
 	on(t, m.log, func() {
-		err := m.log.(*member).applier.renewAll(m.spans[0].Index, m.spans[0].Index, &renewal{change: func(data []byte) bool { clear(data); return true }})
-		if err != nil {
+		a, s := m.log.(*member).applier, m.spans[0]
+		whole, err := a.entries.Bytes(s.Index)
+		s.Length = 1 << 10
+		if a.cache.replaceShort(cacheKey{}, s, whole, true); a.cache.short.bytes == 0 {
+			t.Error("there is no short excerpt:", err)
+		}
+		if err := a.renewAll(s.Index, s.Index, &renewal{change: func(data []byte) bool { clear(data); return true }}); err != nil {
 			t.Error(err)
 		}
 	})
