@@ -97,7 +97,7 @@ func exportStore(args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	master, err := configure.OpenMaster(context.Background(), values)
+	master, err := openMaster(values)
 	if err != nil {
 		return err
 	}
