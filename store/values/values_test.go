@@ -313,7 +313,7 @@ func TestACutFileIsNotPacked(t *testing.T) {
 	refs := all.add(l, 4)
 	must(t, l.Sync())
 	var whole []byte
-	rewrite(t, fs, "/000001.values", func(content []byte) []byte { whole = content; return content[:fileBytes-1] })
+	rewrite(t, fs, "/000001.values", func(content []byte) []byte { whole = bytes.Clone(content); return content[:fileBytes-1] })
 	if err := l.Pack(1, refs[2:]); !errors.Is(err, ErrUnreadable) || names(t, fs) != "000001.values" {
 		t.Error(names(t, fs), err)
 	}
