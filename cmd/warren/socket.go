@@ -155,6 +155,7 @@ func (p *program) routes(c *controlSocket) http.Handler {
 	} {
 		mux.Handle("POST /control/"+path, audit.Handler(p.journal.Audit, p.ordered(c, do)))
 	}
+	mux.HandleFunc("GET /control/profile/{kind}", serveProfile)
 	mux.HandleFunc("POST /control/stop", func(w http.ResponseWriter, r *http.Request) {
 		if a := c.enter(); a != nil { // the broker records who asks, and knows the other nodes
 			a.serve(w, r)

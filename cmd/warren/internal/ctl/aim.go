@@ -51,6 +51,15 @@ func (c *call) aim(home *client, timeout time.Duration) *client {
 	return home
 }
 
+// needDirect fails if the node is reached only through another one.
+func (c *call) needDirect() error {
+	if c.client.relayTo == "" {
+		return nil
+	}
+	return failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': %v.\n\nRun the command on the node itself",
+		c.client.relayTo, c.client.notDirect)
+}
+
 // checkCluster keeps a destructive command from a URL whose cluster does not have the node that -n names.
 func (c *call) checkCluster() error {
 	wanted := c.options.node

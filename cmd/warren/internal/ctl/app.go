@@ -56,9 +56,8 @@ func (c *call) process() (name string, runs bool, err error) {
 
 // order sends a control command to the process, and shows its reply. There is no default timeout: a start waits for other nodes, and has its own.
 func (c *call) order(what string, wish object) (output, error) {
-	if c.client.relayTo != "" {
-		return output{}, failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': %v.\n\nRun the command on the node itself",
-			c.client.relayTo, c.client.notDirect)
+	if err := c.needDirect(); err != nil {
+		return output{}, err
 	}
 	if _, _, err := c.process(); err != nil {
 		return output{}, err

@@ -46,7 +46,7 @@ var commands []*command
 // The table is built here and not in its declaration, which would be an initialisation cycle: a command may call others.
 func init() {
 	commands = slices.Concat(userCommands, vhostCommands, policyCommands, queueCommands, messageCommands, jobCommands, messageFileCommands, nodeCommands, appCommands, clusterCommands, replicaCommands, recoverCommands, featureCommands, furtherCommands, healthCommands, alarmCommands, surroundingCommands, countCommands, followCommands, encryptCommands, balancerCommands,
-		definitionCommands, usageCommands, evalCommands, listCommands(), pluginCommands)
+		definitionCommands, usageCommands, profileCommands, evalCommands, listCommands(), pluginCommands)
 	slices.SortStableFunc(commands, func(a, b *command) int { return cmp.Compare(a.name, b.name) })
 }
 
@@ -211,8 +211,8 @@ var unsupportedCommands = map[string]string{
 	"force_standalone_khepri_boot": "see warren cluster recover",
 	"erlang_cookie_hash":           "a hash helps to guess the cookie; rabbitmqctl -n NODE ping tells whether a node has this one",
 	"erlang_cookie_sources":        "the cookie is --erlang-cookie, RABBITMQ_ERLANG_COOKIE, distributed_cookie, or in ~/.erlang.cookie",
-	"maybe_stuck":                  "there is no Erlang in it",
-	"observer":                     "there is no Erlang in it", "remote_shell": "there is no Erlang in it", "runtime_thread_stats": "there is no Erlang in it",
+	"observer":                     "there is no Erlang in it; see profile", "runtime_thread_stats": "there is no Erlang in it; see profile",
+	"remote_shell":  "there is no Erlang in it",
 	"resolver_info": "there is no Erlang in it", "command_line_arguments": "there is no Erlang in it", "grow_to_count": "see grow, add_member, and target-group-size with continuous membership reconciliation",
 	"change_cluster_node_type":           "every node keeps its data on its disk",
 	"set_channel_interceptor_priorities": "there are no interceptors",

@@ -61,13 +61,9 @@ const (
 
 // follow prints the messages published to an exchange, for --duration seconds or until it is interrupted.
 func (c *call) follow(exchange string, wanted func(key string) bool, line func(*streamedMessage) (string, error)) error {
-	over := time.Duration(0)
-	if text := c.more["duration"]; text != "" && text != "infinity" {
-		seconds, err := strconv.ParseFloat(text, 64)
-		if err != nil || !(seconds > 0 && seconds <= timeoutMax) {
-			return fail(exitUsage, "--duration %s: that is no number of seconds", text)
-		}
-		over = duration(seconds)
+	over, err := c.duration()
+	if err != nil && c.more["duration"] != "infinity" {
+		return err
 	}
 	vhost := c.vhostOfExchange(exchange)
 	name := fmt.Sprintf("%s.%d.%d", c.cmd.name, os.Getpid(), time.Now().UnixNano())

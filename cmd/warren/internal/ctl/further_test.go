@@ -54,6 +54,10 @@ func TestWhatScriptsCall(t *testing.T) {
 		{diagnostics, "memory_breakdown --unit pints", "there are bytes, kb, mb", exitUsage},
 		{diagnostics, "check_if_metadata_store_is_initialized", "nothing to do", 0},
 		{diagnostics, "observer", "there is no Erlang", exitUnavailable},
+		{diagnostics, "maybe_stuck", "over the local socket only", exitUnavailable},
+		{diagnostics, "profile disk f", "there are cpu and heap", exitUsage},
+		{diagnostics, "profile heap f -d 1", "takes no --duration", exitUsage},
+		{diagnostics, "profile cpu f -d infinity", "no number of seconds", exitUsage},
 	} {
 		stdout, stderr, code := f.run(c.tool, strings.Fields(c.args)...)
 		if code != c.code || !strings.Contains(stdout+stderr, c.out) || c.out == "" && strings.Contains(c.args, "-q") && stdout+stderr != "" {

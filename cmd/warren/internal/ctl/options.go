@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // options are a command's options, which may come before, between or after its arguments.
@@ -191,3 +192,16 @@ func (o *options) number(name string) (int, error) {
 
 // host returns the selected vhost.
 func (o *options) host() string { return cmp.Or(o.vhost, "/") }
+
+// duration returns the value of --duration, or 0 if there is none.
+func (o *options) duration() (time.Duration, error) {
+	text := o.more["duration"]
+	if text == "" {
+		return 0, nil
+	}
+	seconds, err := strconv.ParseFloat(text, 64)
+	if err != nil || !(seconds > 0 && seconds <= timeoutMax) {
+		return 0, fail(exitUsage, "--duration %s: that is no number of seconds", text)
+	}
+	return duration(seconds), nil
+}
