@@ -48,6 +48,9 @@ func (o *options) run(ctx context.Context, out io.Writer) (err error) {
 	if t.plan, err = o.plan(); err != nil {
 		return err
 	}
+	if err := o.checkFiles(); err != nil {
+		return err
+	}
 	defer t.close()
 	if err := t.declare(); err != nil {
 		return err

@@ -158,6 +158,35 @@ func (t *test) summarise(out io.Writer) {
 	}
 }
 
+// checkFiles fails for a file that cannot be written, before a run of hours is made for it.
+func (o *options) checkFiles() error {
+	for _, f := range []struct{ flag, name string }{{"--json", o.json}, {"--output-file", o.csv}, {"--html", o.html}} {
+		if f.name == "" || f.flag == "--json" && f.name == "-" {
+			continue
+		}
+		if err := mayWrite(f.name); err != nil {
+			return fmt.Errorf("%s: %w", f.flag, err)
+		}
+	}
+	return nil
+}
+
+// mayWrite tries to open a file for writing, and leaves it as it was. It spares pipes, whose reader would see their end.
+func mayWrite(name string) error {
+	info, absent := os.Lstat(name)
+	if absent == nil && !info.Mode().IsRegular() && !info.IsDir() {
+		return nil
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	if err = f.Close(); absent != nil {
+		err = errors.Join(err, os.Remove(name))
+	}
+	return err
+}
+
 // write writes the files that were asked for.
 func (t *test) write(out io.Writer) error {
 	var failed error

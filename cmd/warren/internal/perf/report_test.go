@@ -1,0 +1,38 @@
+package perf
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+)
+
+// TestAReportThatCannotBeWrittenPreventsTheRun: no broker is asked, since the address has none.
+func TestAReportThatCannotBeWrittenPreventsTheRun(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, flag := range []string{"--json", "--output-file", "--html"} {
+		for _, name := range []string{"absent/report", "."} {
+			o, err := parse([]string{"-h", "amqp://127.0.0.1:0", flag, name})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := o.run(t.Context(), io.Discard); err == nil || !strings.HasPrefix(err.Error(), flag+": open "+name+": ") {
+				t.Errorf("%s %s: %v", flag, name, err)
+			}
+		}
+	}
+}
+
+func TestCheckingReportsChangesNoFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("old.csv", []byte("the last run"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := (&options{json: "-", csv: "old.csv", html: "new.html"}).checkFiles(); err != nil {
+		t.Fatal(err)
+	}
+	left, _ := os.ReadDir(".")
+	if text, _ := os.ReadFile("old.csv"); len(left) != 1 || string(text) != "the last run" {
+		t.Errorf("files: %v, with %q", left, text)
+	}
+}
