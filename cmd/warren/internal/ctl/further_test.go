@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -150,5 +151,12 @@ func TestUserIsShortForUsernameInTheFirstGrammar(t *testing.T) {
 		if got := strings.Join(withUsername(strings.Fields(line)), " "); got != want {
 			t.Errorf("%s is read as %s", line, got)
 		}
+	}
+}
+
+func TestAFileThatCannotBeWrittenIsNamedAsItWasGiven(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "absent", "file")
+	if err := writeFile(name, 0o600, content(nil)); !errors.Is(err, os.ErrNotExist) || strings.Contains(err.Error(), ".part") || !strings.HasPrefix(err.Error(), name+" ") {
+		t.Error(err)
 	}
 }

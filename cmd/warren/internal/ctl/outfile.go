@@ -26,7 +26,7 @@ func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error 
 	}
 	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".part-*")
 	if err != nil {
-		return err
+		return fmt.Errorf("%s cannot be written: %w", name, errors.Unwrap(err)) // without the temporary name
 	}
 	defer os.Remove(file.Name())
 	_ = file.Chmod(mode) // not every file system has modes

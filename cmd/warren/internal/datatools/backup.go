@@ -81,7 +81,7 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 	}
 	to, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".*.partial")
 	if err != nil {
-		return err
+		return fmt.Errorf("%s cannot be written: %w", file, errors.Unwrap(err)) // without the temporary name
 	}
 	r, err := backup.Gather(nodes, &guardedIO{ctx: ctx, w: store.Steady(to), dir: filepath.Dir(file), leave: leave}, shown.tell)
 	shown.end()

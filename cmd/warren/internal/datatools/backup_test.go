@@ -3,6 +3,7 @@ package datatools
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -14,5 +15,12 @@ func TestANameThatCannotBeLookedAtIsNotFree(t *testing.T) {
 	}
 	if mayWrite(filepath.Join(dir, "backup")) == nil {
 		t.Error("it may be written")
+	}
+}
+
+func TestABackupThatCannotBeWrittenIsNamedAsItWasGiven(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "absent", "backup")
+	if err := writeBackup(t.Context(), nil, name, 0); err == nil || strings.Contains(err.Error(), ".partial") || !strings.HasPrefix(err.Error(), name+" ") {
+		t.Error(err)
 	}
 }
