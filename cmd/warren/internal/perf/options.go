@@ -127,7 +127,7 @@ func parse(args []string) (*options, error) {
 		o.id = fmt.Sprintf("test-%s-%03d", now.Format("150405"), now.Nanosecond()/1e6)
 	}
 	o.route()
-	return o, cmp.Or(o.check(), o.checkAcks())
+	return o, cmp.Or(o.checkFinite(), o.check(), o.checkAcks())
 }
 
 // ackFlags adds the flags for how consumers take and settle messages.
@@ -139,6 +139,16 @@ func (o *options) ackFlags() {
 	f.BoolVar(&o.polling, "polling", false, "consumers ask for each message with basic.get; also -po")
 	f.BoolVar(&o.nack, "nack", false, "consumers answer with basic.nack; also -na")
 	f.BoolVar(&o.requeue, "requeue", true, "with --nack, the messages are requeued; also -re")
+}
+
+// checkFinite refuses NaN and infinity, which the flags for numbers take.
+func (o *options) checkFinite() (err error) {
+	o.flags.Visit(func(f *pflag.Flag) {
+		if n, other := o.flags.GetFloat64(f.Name); other == nil && (math.IsNaN(n) || math.IsInf(n, 0)) {
+			err = fmt.Errorf("--%s %s: that is no number", f.Name, f.Value)
+		}
+	})
+	return err
 }
 
 func (o *options) checkAcks() error {

@@ -91,3 +91,13 @@ func TestACycleTakesOnlyNumbers(t *testing.T) {
 		}
 	}
 }
+
+func TestFlagsTakeOnlyFiniteNumbers(t *testing.T) {
+	for _, flag := range []string{"--rate", "--consumer-rate", "--time", "--warmup", "--producer-random-start-delay"} {
+		for _, text := range []string{"NaN", "+Inf"} {
+			if _, err := parse([]string{flag, text}); err == nil || !strings.HasPrefix(err.Error(), flag+" "+text) {
+				t.Errorf("%s %s: %v", flag, text, err)
+			}
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/cmd/warren/internal/amqpurl"
 )
 
@@ -223,7 +224,7 @@ func (r *result) writeCSV(w io.Writer) error {
 	}}
 	for i := range r.Intervals {
 		n := &r.Intervals[i]
-		row := []string{r.ID, strconv.FormatFloat(n.Seconds, 'f', 3, 64)}
+		row := []string{api.Inert(r.ID), strconv.FormatFloat(n.Seconds, 'f', 3, 64)}
 		for _, count := range []uint64{n.Counts.Sent, n.Counts.Returned, n.Counts.Confirmed, n.Counts.Nacked, n.Counts.Received} {
 			row = append(row, strconv.FormatFloat(float64(count)/n.Lasted, 'f', 0, 64))
 		}

@@ -1,6 +1,7 @@
 package perf
 
 import (
+	"errors"
 	"io"
 	"os"
 	"strings"
@@ -34,5 +35,19 @@ func TestCheckingReportsChangesNoFile(t *testing.T) {
 	left, _ := os.ReadDir(".")
 	if text, _ := os.ReadFile("old.csv"); len(left) != 1 || string(text) != "the last run" {
 		t.Errorf("files: %v, with %q", left, text)
+	}
+}
+
+func TestTheNameOfARunStaysText(t *testing.T) {
+	r := result{ID: "=1+<b>", Seconds: 1, Intervals: []interval{{Seconds: 1, Lasted: 1}}}
+	var table, page strings.Builder
+	if err := errors.Join(r.writeCSV(&table), r.writeHTML(&page)); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(table.String(), "\n'=1+<b>,") {
+		t.Errorf("the table: %s", &table)
+	}
+	if !strings.Contains(page.String(), "&lt;b&gt;") || strings.Contains(page.String(), "1+<b>") {
+		t.Errorf("the page: %s", &page)
 	}
 }
