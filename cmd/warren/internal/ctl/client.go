@@ -287,6 +287,9 @@ func refused(code int, text []byte) error {
 		}
 	}
 	if code == http.StatusUnauthorized {
+		if r.reason == "Not_Authorized" {
+			r.reason += ": the broker refuses this user and password"
+		}
 		return fail(exitData, "%s", cmp.Or(r.reason, "the broker wants other credentials"))
 	}
 	return r

@@ -70,6 +70,7 @@ func TestWhatScriptsCall(t *testing.T) {
 // TestRefusalsSayWhatIsWrong in words, before anybody is asked where that can be.
 func TestRefusalsSayWhatIsWrong(t *testing.T) {
 	f := newFake(t, map[string]string{
+		"GET /api/users":       `401 {"error":"not_authorized","reason":"Not_Authorized"}`,
 		"GET /api/users/guest": "{}", "GET /api/vhosts/%2F": "{}", "PUT /api/permissions/%2F/guest": `400 {"error":"bad_request","reason":["invalid_regexp",[40],[[110,111],1]]}`,
 	})
 	for _, c := range []struct {
@@ -82,6 +83,7 @@ func TestRefusalsSayWhatIsWrong(t *testing.T) {
 		{[]string{"add_vhost", ""}, "must not be empty", exitUsage},
 		{[]string{"set_permissions", "", "a", "b", "c"}, "<username> must not be empty", exitUsage},
 		{[]string{"delete_queue", ""}, "must not be empty", exitUsage},
+		{[]string{"list_users"}, "refuses this user and password", exitData},
 		{[]string{"set_permissions", "guest", "(", "", ""}, `invalid regular expression "(": no, after 1 characters`, exitUnavailable},
 	} {
 		stdout, stderr, code := f.run("rabbitmqctl", c.args...)
