@@ -17,6 +17,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/warrenmq/warren/broker/jsonline"
@@ -46,11 +47,17 @@ type Result struct {
 // result. master has the master key of encrypted vhosts; nil: it is not available.
 func Read(dir string, master sealing.Service, visit func(*jsonline.Message) error) (r Result, err error) {
 	found, err := store.Verify(vfs.Default, dir)
+	if errors.Is(err, store.ErrInUse) {
+		err = fmt.Errorf("%w: stop the broker, or copy the directory with warren store backup and use the copy", err)
+	}
 	if err != nil {
 		return r, err
 	}
 	r.Logs, r.Tables, r.Damage = found.Logs, found.Tables, found.Damage
 	s, err := store.Open(dir, store.Options{ReadOnly: true, Salvage: true})
+	if len(r.Damage) == 0 && r.Logs+r.Tables == 0 && errors.Is(err, pebble.ErrDBDoesNotExist) {
+		return r, fmt.Errorf("%s holds no data of a broker: name the directory that the setting data_dir names", dir)
+	}
 	if err != nil {
 		if len(r.Damage) == 0 || store.Inaccessible(err) { // otherwise it is already reported
 			r.Damage = append(r.Damage, err)

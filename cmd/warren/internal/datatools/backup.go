@@ -31,6 +31,9 @@ func Backup(args []string) error {
 		return settings.ErrHelp
 	}
 	if len(args) == 2 && args[0] == "verify" {
+		if err := checkPaths(args); err != nil {
+			return err
+		}
 		return verifyBackup(args[1])
 	}
 	values, file, err := settingsAndPath(args, errBackupUsage)
@@ -189,6 +192,9 @@ func Restore(args []string) error {
 	args = slices.DeleteFunc(slices.Clone(args), func(a string) bool { return a == "--partly" })
 	if len(args) != 2 || strings.HasPrefix(args[0], "--") {
 		return errRestoreUsage
+	}
+	if err := checkPaths(args); err != nil {
+		return err
 	}
 	file, dir := args[0], args[1]
 	ctx, stop := untilInterrupted()

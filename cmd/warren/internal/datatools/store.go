@@ -43,6 +43,9 @@ func Store(args []string) error {
 	}
 	switch command, args := args[0], args[1:]; {
 	case command == "verify" && len(args) == 1:
+		if err := checkPaths(args); err != nil {
+			return err
+		}
 		return verifyStore(args[0], os.Stdout)
 	case command == "export" && len(args) > 0:
 		return exportStore(args, os.Stdout)
@@ -149,7 +152,15 @@ func settingsAndPath(args []string, usage error) (values *settings.Values, path 
 	if err != nil || len(args) != 1 {
 		return nil, "", cmp.Or(err, usage)
 	}
-	return values, args[0], nil
+	return values, args[0], checkPaths(args)
+}
+
+// checkPaths refuses an empty path, which is probably an unset variable in a script.
+func checkPaths(paths []string) error {
+	if slices.Contains(paths, "") {
+		return errors.New("the name of a file or directory is empty")
+	}
+	return nil
 }
 
 // operatorClient returns a client for the control socket that the settings name.
