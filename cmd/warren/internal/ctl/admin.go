@@ -81,7 +81,7 @@ func runAdmin(i Invocation) int {
 		fmt.Fprintf(i.Stderr, "\nERROR: %s\n\nrabbitmqadmin --help for help\n\n", err)
 		return 1
 	case err != nil:
-		fmt.Fprintf(i.Stderr, "*** %s\n", err)
+		_ = printProse(i.Stderr, "*** "+err.Error())
 		return 1
 	case flags["version"] != "":
 		fmt.Fprintln(i.Stdout, "rabbitmqadmin", i.Compatible, "of", i.Version)

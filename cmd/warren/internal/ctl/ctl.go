@@ -147,7 +147,7 @@ func (c *call) do() int {
 		c.client = client
 		if c.cmd.banner != nil && !c.quiet && !c.machine() {
 			if text := c.cmd.banner(c); text != "" {
-				fmt.Fprintln(c.Stdout, text)
+				_ = printProse(c.Stdout, text) // the output itself reports a write error
 			}
 		}
 		switch {
@@ -178,9 +178,9 @@ func (c *call) complain(err error) int {
 	case f.value != nil && c.formatter == "json":
 		_ = writeJSON(c.Stderr, f.value) // there is nowhere to report a write error
 	case f.plain:
-		fmt.Fprintln(c.Stderr, f.text)
+		_ = printProse(c.Stderr, f.text)
 	default:
-		fmt.Fprintf(c.Stderr, "Error:\n%s\n", f.text)
+		_ = printProse(c.Stderr, "Error:\n"+f.text)
 	}
 	return f.code
 }

@@ -70,7 +70,7 @@ func TestWhatScriptsCall(t *testing.T) {
 // TestRefusalsSayWhatIsWrong in words, before anybody is asked where that can be.
 func TestRefusalsSayWhatIsWrong(t *testing.T) {
 	f := newFake(t, map[string]string{
-		"GET /api/users":       `401 {"error":"not_authorized","reason":"Not_Authorized"}`,
+		"GET /api/definitions": "{}", "GET /api/users": `401 {"error":"not_authorized","reason":"Not_Authorized"}`,
 		"GET /api/users/guest": "{}", "GET /api/vhosts/%2F": "{}", "PUT /api/permissions/%2F/guest": `400 {"error":"bad_request","reason":["invalid_regexp",[40],[[110,111],1]]}`,
 	})
 	for _, c := range []struct {
@@ -83,6 +83,7 @@ func TestRefusalsSayWhatIsWrong(t *testing.T) {
 		{[]string{"add_vhost", ""}, "must not be empty", exitUsage},
 		{[]string{"set_permissions", "", "a", "b", "c"}, "<username> must not be empty", exitUsage},
 		{[]string{"delete_queue", ""}, "must not be empty", exitUsage},
+		{[]string{"export_definitions", ""}, "the name of the file is empty", exitUsage},
 		{[]string{"list_users"}, "refuses this user and password", exitData},
 		{[]string{"set_permissions", "guest", "(", "", ""}, `invalid regular expression "(": no, after 1 characters`, exitUnavailable},
 	} {
@@ -160,5 +161,31 @@ func TestAFileThatCannotBeWrittenIsNamedAsItWasGiven(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "absent", "file")
 	if err := writeFile(name, 0o600, content(nil)); !errors.Is(err, os.ErrNotExist) || strings.Contains(err.Error(), ".part") || !strings.HasPrefix(err.Error(), name+" ") {
 		t.Error(err)
+	}
+}
+
+// TestNamesCannotControlTheTerminal, wherever the broker's answers put them. A tenant names the queue that the doctor speaks of.
+func TestNamesCannotControlTheTerminal(t *testing.T) {
+	const name, shown = `q\u001b[2J\r`, `q\033[2J\r`
+	f := newFake(t, map[string]string{
+		"GET /api/overview": `{"node":"n","cluster_name":"` + name + `"}`, "GET /api/nodes": "[]",
+		"GET /api/warren/doctor": `{"findings":[{"severity":"warning","what":"` + name + `","do":"look"}]}`,
+		"GET /api/users":         `400 {"reason":"` + name + `"}`,
+	})
+	for _, line := range [][]string{
+		{ownTool, "doctor"}, {ownTool, "cluster_status"}, {ownTool, "list_users"}, {ownTool, "set_cluster_name", "q\x1b[2J\r"}, {"rabbitmqadmin", "list", "users"},
+	} {
+		stdout, stderr, _ := f.run(line[0], line[1:]...)
+		if all := stdout + stderr; strings.ContainsAny(all, "\x1b\r") || !strings.Contains(all, shown) {
+			t.Errorf("%q: %q", line, all)
+		}
+	}
+}
+
+// TestAnOptionIsOneSegmentOfAPath: otherwise a check would pass because some other route answers.
+func TestAnOptionIsOneSegmentOfAPath(t *testing.T) {
+	f := newFake(t, map[string]string{"GET /api/overview": `{"node":"n"}`, "GET /api/health/checks/certificate-expiration/1/days?/weeks": "{}"})
+	if stdout, _, code := f.run(diagnostics, "check_certificate_expiration", "--within", "1/days?"); code == 0 {
+		t.Errorf("%s after %q", stdout, f.asked)
 	}
 }

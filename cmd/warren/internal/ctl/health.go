@@ -63,7 +63,7 @@ var healthCommands = []*command{
 	{name: "check_certificate_expiration", group: healthGroup, args: "--within <number> [--unit <unit>]", help: "Checks that no certificate expires soon", tools: "!" + diagnostics,
 		run: func(c *call) (output, error) {
 			unit, within := cmp.Or(c.more["unit"], "weeks"), cmp.Or(c.more["within"], "4")
-			return checkAPI("certificate-expiration/"+within+"/"+unit, "No certificates are expiring within "+within+" "+unit+".")(c)
+			return checkAPI("certificate-expiration/"+segment(within)+"/"+segment(unit), "No certificates are expiring within "+within+" "+unit+".")(c)
 		}},
 	{name: "memory_breakdown", group: healthGroup, args: "[--unit <unit>]", help: "Shows what memory is used for", tools: "!" + diagnostics,
 		banner: bannerOf("Reporting memory breakdown on node {node}..."), run: memoryBreakdown},

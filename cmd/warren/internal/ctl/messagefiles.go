@@ -153,7 +153,7 @@ type importResult struct {
 
 func (in *importResult) listRefused(to io.Writer) {
 	for _, r := range in.Refused {
-		fmt.Fprintf(to, "line %d: %s\n", r.Line, r.Reason)
+		fmt.Fprintf(to, "line %d: %s\n", r.Line, escapes.Replace(r.Reason))
 	}
 }
 

@@ -13,6 +13,9 @@ import (
 // writeFile calls fill to write a file, but only if the file can be written. The file appears under its name only when it is complete and
 // synced. A symlink, a pipe or a device is written in place, because a new file would replace it.
 func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error {
+	if name == "" { // probably an unset variable in a script
+		return fail(exitUsage, "the name of the file is empty")
+	}
 	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
 		_, absent := os.Stat(name) // follows a symlink
 		file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)

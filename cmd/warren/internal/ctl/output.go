@@ -60,9 +60,11 @@ func (o output) write(c *call) error {
 		return writeJSON(c.Stdout, o.value)
 	case c.formatter == "json" && o.text != "":
 		return writeJSON(c.Stdout, o.text)
-	case o.text != "":
+	case o.text != "" && c.cmd.offline: // a decrypted value must come back as it was
 		_, err := fmt.Fprintln(c.Stdout, strings.TrimRight(o.text, "\n"))
 		return err
+	case o.text != "":
+		return printProse(c.Stdout, strings.TrimRight(o.text, "\n"))
 	}
 	return nil
 }
@@ -167,14 +169,23 @@ func text(value any) string {
 }
 
 // escapes replaces control characters, so that a text stays on one line and cannot control the terminal. Backslashes stay as they are:
-// scripts compare the patterns that are listed with their own.
-var escapes = func() *strings.Replacer {
-	pairs := []string{"\t", `\t`, "\n", `\n`, "\r", `\r`, "\x7f", `\177`}
+// scripts compare the patterns that are listed with their own. proseEscapes leaves the lines and tabs of a report or an error.
+var escapes, proseEscapes = newEscapes("\t", `\t`, "\n", `\n`), newEscapes("\t", "\t", "\n", "\n")
+
+// newEscapes returns a replacer of control characters, in which the given pairs come first.
+func newEscapes(pairs ...string) *strings.Replacer {
+	pairs = append(pairs, "\r", `\r`, "\x7f", `\177`)
 	for control := range ' ' {
 		pairs = append(pairs, string(control), fmt.Sprintf(`\%03o`, control))
 	}
 	return strings.NewReplacer(pairs...)
-}()
+}
+
+// printProse writes lines for people, which may contain names that others have chosen.
+func printProse(to io.Writer, lines string) error {
+	_, err := fmt.Fprintln(to, proseEscapes.Replace(lines))
+	return err
+}
 
 // term formats a value within an argument table.
 func term(value any) string {
