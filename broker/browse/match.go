@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -73,11 +74,14 @@ var operators = []operator{unequal, lacks, atMost, atLeast, equal, contains, les
 // field is an attribute of a message that a condition can test: how it is extracted, and whether it is a number.
 type field struct {
 	name    string
-	numeric bool // it has no text
+	numeric bool     // it has no text
+	words   []string // all the values that it can have; nil: any
 	of      func(m *Message, nowMs int64) value
 }
 
 const headersField = "headers."
+
+var states = []string{queue.StateReady.String(), queue.StateUnacked.String(), queue.StateDelayed.String()}
 
 // fields lists the named fields, other than headers.
 var fields = []field{
@@ -88,10 +92,10 @@ var fields = []field{
 	{name: "age", numeric: true, of: age},
 	{name: "reason", of: func(m *Message, _ int64) value { return text(death(m, "reason")) }},
 	{name: "died_in", of: func(m *Message, _ int64) value { return text(death(m, "queue")) }},
-	{name: "state", of: func(m *Message, _ int64) value { return text([]byte(m.State.String()), true) }},
-	{name: "redelivered", of: func(m *Message, _ int64) value { return truth(m.Redelivered) }},
+	{name: "state", words: states, of: func(m *Message, _ int64) value { return text([]byte(m.State.String()), true) }},
+	{name: "redelivered", words: []string{"true", "false"}, of: func(m *Message, _ int64) value { return truth(m.Redelivered) }},
 	{name: "deliveries", numeric: true, of: func(m *Message, _ int64) value { return number(m.Stretch.Deliveries, true) }},
-	{name: "offset", numeric: true, of: func(m *Message, _ int64) value { return number(m.Number, true) }},
+	{name: "offset", numeric: true, of: func(m *Message, _ int64) value { return number(m.Number, m.InStream()) }},
 	{name: "priority", numeric: true, of: func(m *Message, _ int64) value { return number(protocol.Properties(m.Props).Priority()) }},
 	{name: "delivery_mode", numeric: true, of: func(m *Message, _ int64) value { return number(protocol.Properties(m.Props).DeliveryMode()) }},
 	{name: "timestamp", numeric: true, of: func(m *Message, _ int64) value { return number(protocol.Properties(m.Props).Timestamp()) }},

@@ -26,9 +26,10 @@ const (
 //	field     = one of fields | "headers." ( name | quoted )
 //	operator  = "=" | "!=" | "~" | "!~" | "<" | "<=" | ">" | ">="
 //	value     = quoted | text without white space
-//	quoted    = '"' text '"', in which a backslash escapes the next character
+//	quoted    = '"' text '"' | "'" text "'", in which a backslash escapes the next character
 //
-// An error names the position and the problem. An empty match yields nil, which matches everything.
+// An error names the position and the problem. An empty match yields nil, which matches everything. What is probably a slip is refused:
+// with != it would match every message, and matches are used to delete.
 func Parse(match string) (*Match, error) {
 	if len(match) > matchMax {
 		return nil, fmt.Errorf("the match has %d bytes; %d are the most", len(match), matchMax)
@@ -77,7 +78,7 @@ func (p *parser) blanks() {
 // word reads a name or keyword.
 func (p *parser) word() string {
 	rest := p.text[p.at:]
-	end := strings.IndexFunc(rest, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`=!~<>"`, r) })
+	end := strings.IndexFunc(rest, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`=!~<>"'`, r) })
 	if end < 0 {
 		end = len(rest)
 	}
@@ -91,7 +92,7 @@ func (p *parser) condition() (c condition, err error) {
 	name := p.word()
 	if rest, is := strings.CutPrefix(name, headersField); is {
 		c.header = rest
-		if rest == "" && strings.HasPrefix(p.text[p.at:], `"`) {
+		if rest == "" && p.atQuote() {
 			if c.header, err = p.quoted(); err != nil {
 				return c, err
 			}
@@ -109,13 +110,17 @@ func (p *parser) condition() (c condition, err error) {
 	p.blanks()
 	i := slices.IndexFunc(operators, func(o operator) bool { return strings.HasPrefix(p.text[p.at:], string(o)) })
 	if i < 0 {
-		return c, p.wrong(p.at, "an operator is missing: =, !=, ~ (contains), !~, <, <=, > or >=")
+		return c, p.wrong(p.at, "an operator is missing: there are "+operatorNames)
 	}
 	c.by = operators[i]
-	p.at += len(c.by)
+	if p.at += len(c.by); p.atOneOf("=~") {
+		return c, p.wrong(p.at-len(c.by), fmt.Sprintf("there is no operator %s; there are %s", p.text[p.at-len(c.by):p.at+1], operatorNames))
+	}
 	p.blanks()
 	return c, p.value(&c)
 }
+
+const operatorNames = "=, !=, ~ (contains), !~, <, <=, > and >="
 
 func fieldNames() string {
 	names := make([]string, len(fields))
@@ -126,19 +131,9 @@ func fieldNames() string {
 }
 
 // value reads the value that the field is compared with, and checks that it suits the field and operator.
-func (p *parser) value(c *condition) (err error) {
-	begins, text := p.at, ""
-	if strings.HasPrefix(p.text[p.at:], `"`) {
-		text, err = p.quoted()
-	} else {
-		text = p.text[p.at:]
-		if end := strings.IndexFunc(text, unicode.IsSpace); end >= 0 {
-			text = text[:end]
-		}
-		if p.at += len(text); text == "" {
-			err = p.wrong(begins, `a value is missing; nothing is ""`)
-		}
-	}
+func (p *parser) value(c *condition) error {
+	begins := p.at
+	text, err := p.literal()
 	if err != nil {
 		return err
 	}
@@ -153,6 +148,8 @@ func (p *parser) value(c *condition) (err error) {
 	switch {
 	case c.field.numeric && (c.by == contains || c.by == lacks):
 		return p.wrong(begins, c.field.name+" is a number: it contains nothing")
+	case c.field.words != nil && !slices.Contains(c.field.words, text):
+		return p.wrong(begins, fmt.Sprintf("%s is never %q; it is one of %s", c.field.name, text, strings.Join(c.field.words, ", ")))
 	case c.isText && c.field.name == "age":
 		return p.wrong(begins, fmt.Sprintf("%q is no age: write 90s, 15m, 2h or 7d", text))
 	case c.isText && (c.field.numeric || slices.Contains([]operator{less, atMost, more, atLeast}, c.by)):
@@ -160,6 +157,32 @@ func (p *parser) value(c *condition) (err error) {
 	}
 	return nil
 }
+
+// literal reads a value, with or without quotes.
+func (p *parser) literal() (string, error) {
+	switch {
+	case p.atQuote():
+		return p.quoted()
+	case p.atOneOf("“”„‘’«`"):
+		return "", p.wrong(p.at, `these are no quotes here: write " or ' around the value`)
+	}
+	text := p.text[p.at:]
+	if end := strings.IndexFunc(text, unicode.IsSpace); end >= 0 {
+		text = text[:end]
+	}
+	if p.at += len(text); text == "" {
+		return "", p.wrong(p.at, `a value is missing; nothing is ""`)
+	}
+	return text, nil
+}
+
+// atOneOf reports whether the next character is one of these.
+func (p *parser) atOneOf(characters string) bool {
+	next, size := utf8.DecodeRuneInString(p.text[p.at:])
+	return size > 0 && strings.ContainsRune(characters, next)
+}
+
+func (p *parser) atQuote() bool { return p.atOneOf(`"'`) }
 
 // seconds reads an age: numbers with units, such as 1h30m; a number alone is seconds.
 func seconds(text string) (sum float64, err error) {
@@ -186,7 +209,7 @@ func (p *parser) quoted() (string, error) {
 	var b strings.Builder
 	for p.at++; p.at < len(p.text); p.at++ {
 		switch c := p.text[p.at]; {
-		case c == '"':
+		case c == p.text[begins]:
 			p.at++
 			return b.String(), nil
 		case c == '\\' && p.at+1 < len(p.text):

@@ -42,6 +42,8 @@ func TestWhatMatches(t *testing.T) {
 		`headers.at = 1700000000`: true, `headers.at != 1700000000`: false, `headers.at < 1700000001`: true,
 		`reason = rejected and died_in = orders`: true, `reason != expired`: true,
 		`age > 59m and age < 1h1m`: true, `age >= 3600`: true, `age > 1d`: false,
+		`reason != 'rejected'`: false, `body ~ '"not found"'`: true, `headers.'customer id' = '7'`: true, `body !~ it's`: true, `body !~ "'"`: true,
+		`routing_key != =a`: true, `offset < 1`: false, `offset = 0`: false, `offset != 0`: true,
 		`content_type = text/plain`: true, `message_id = ""`: false, `priority = 3`: true, `state = ready`: true, `redelivered = false`: true,
 	} {
 		match, err := Parse(text)
@@ -73,6 +75,14 @@ func TestOnlyNumbersAreOrdered(t *testing.T) {
 	}
 }
 
+func TestTheFirstMessageOfAStreamHasAnOffset(t *testing.T) {
+	m := example()
+	m.Came = m.CameMs
+	if match, err := Parse("offset = 0 and offset < 1"); err != nil || !match.takes(m, nowMs) {
+		t.Error(err)
+	}
+}
+
 // TestTheAgeOfWhatNobodyTimed counts from its last death.
 func TestTheAgeOfWhatNobodyTimed(t *testing.T) {
 	m := example()
@@ -93,6 +103,13 @@ func TestWhatIsWrongIsSaidWhereItIs(t *testing.T) {
 		`age > soon`:               `"soon" is no age: write 90s, 15m, 2h or 7d`,
 		`size ~ 1`:                 `size is a number: it contains nothing`,
 		`headers. = 1`:             `the name of a header is missing`,
+		`type == a`:                `character 6: there is no operator ==; there are =, !=`,
+		`type !==a`:                `there is no operator !==`,
+		`type=~a`:                  `there is no operator =~`,
+		`type != 'a`:               `character 9: these quotes do not end`,
+		`type != “a”`:              `character 9: these are no quotes here`,
+		`state != redy`:            `state is never "redy"; it is one of ready, unacked, delayed`,
+		`redelivered != True`:      `it is one of true, false`,
 		`body = a and`:             `there is no field ""`,
 		"body = \xff":              `not UTF-8`,
 		`body = ` + strings.Repeat("a", matchMax):                          `are the most`,

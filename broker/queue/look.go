@@ -37,6 +37,9 @@ type Stretch struct {
 	Came          int64
 }
 
+// InStream reports whether the messages have a Number.
+func (s *Stretch) InStream() bool { return s.Came != 0 }
+
 // End is the place just after the stretch.
 func (s *Stretch) End() runs.Place {
 	return runs.Place{Index: s.Index, Offset: s.Offset + s.Stride*s.Count}

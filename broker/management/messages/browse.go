@@ -230,7 +230,7 @@ func messageObject(m *browse.Message, encoding string, truncate int64) api.Objec
 			o[name] = n
 		}
 	}
-	if m.Came != 0 {
+	if m.InStream() {
 		o["offset"] = m.Number
 	}
 	return o
