@@ -70,3 +70,17 @@ func TestNoPartOfAMoveIsIgnored(t *testing.T) {
 		}
 	}
 }
+
+// TestASelectionThatWouldBeIgnoredDeletesNothing: searches have their conditions in the query, so people put them there.
+func TestASelectionThatWouldBeIgnoredDeletesNothing(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	w.send(w.client("guest", "/"), "q", 2, nil)
+	for _, query := range []string{"?match=body%3D1", "?messages=1-1", "?count=1", "?offset=1", "?since=1"} {
+		w.do(400, "POST", "/queues/%2F/q/moves"+query, `{"to":"nowhere"}`)
+		w.do(400, "DELETE", "/queues/%2F/q/contents"+query, "")
+	}
+	if left := bodies(w.get("/queues/%2F/q/messages")); len(left) != 2 {
+		t.Errorf("%q are left", left)
+	}
+}

@@ -112,6 +112,9 @@ func onChannel(err error) error {
 
 // purgeQueue drops the messages of a queue.
 func (q *request) purgeQueue(one *topology.Queue) (*api.Answer, error) {
+	if err := q.refuseSelection(`a purge drops all messages; to delete some, move them to "nowhere"`); err != nil {
+		return nil, err
+	}
 	return q.onQueue(one, topology.Read, &protocol.QueuePurge{Queue: one.Name})
 }
 

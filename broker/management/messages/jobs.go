@@ -46,6 +46,9 @@ type jobView struct {
 
 // moveMessages starts a job that moves messages out of a queue.
 func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
+	if err := q.refuseSelection(`name the messages in the body, by "match" or "messages"`); err != nil {
+		return nil, err
+	}
 	task, err := q.task()
 	if err != nil {
 		return nil, err
@@ -73,6 +76,16 @@ func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
 	}
 	q.record("queue.move", one, fmt.Sprintf("to %s: %s", to, cmp.Or(task.Match, which)))
 	return q.orderJob(jobOrder{Queue: one.ID, Task: written}, 201)
+}
+
+// refuseSelection fails if the query selects messages as that of a search does. A route that ignored it would take them all.
+func (q *request) refuseSelection(advice string) error {
+	for _, name := range []string{"match", "messages", "count", "offset", "since"} {
+		if q.HTTP.URL.Query().Has(name) {
+			return api.BadRequest(fmt.Sprintf("%q in the query selects nothing here: %s", name, advice))
+		}
+	}
+	return nil
 }
 
 // task reads from the body which messages to move, and where.
