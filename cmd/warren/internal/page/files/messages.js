@@ -199,8 +199,11 @@ async function readOn(place, search, what, query, take) {
   place.redraw();
 }
 
+/** A value in a condition. Publishers can choose the texts of a death. @param {string} text */
+const quoted = (text) => `"${text.replace(/["\\]/g, '\\$&')}"`;
+
 /** The conditions for the messages that a row of deaths counts. @param {Json} d @param {string} match of the search */
-const conditionOf = (d, match) => `${match}${match && ' and '}reason = ${d.reason} and died_in = "${d.died_in.replace(/["\\]/g, '\\$&')}"`;
+const conditionOf = (d, match) => `${match}${match && ' and '}reason = ${quoted(d.reason)} and died_in = ${quoted(d.died_in)}`;
 
 /** @param {Place} place @param {Json} q @param {Map<string, Death>} deaths @param {string} match */
 function deathTable(place, q, deaths, match) {
