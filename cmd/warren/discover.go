@@ -62,6 +62,9 @@ func whyAlone(v *settings.Values, plan *discovery.Plan) (why error, fatal bool) 
 		return plan.Obstacle, false
 	}
 	if used, _ := store.Used(v.Text("data_dir")); used && !v.Boolean("ephemeral") { // prepareDir refuses an unreadable directory
+		if plan.Obstacle != nil { // a reset would give up the data for nothing
+			return plan.Obstacle, false
+		}
 		return errors.New("it has the data of a broker that was alone. To begin the cluster with them, run warren cluster init and restart it; " +
 			"to join without them, run rabbitmqctl stop_app, reset and start_app"), false
 	}

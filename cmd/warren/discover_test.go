@@ -126,11 +126,13 @@ func TestPeerDiscoveryThatCannotBe(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l.begin(0, "", "--cluster-formation-peer-discovery-backend", "consul").ready()
-	l.keep(0, "q")
-	l.nodes[0].stop()
-	if said := l.nodes[0].stdout.String(); !strings.Contains(said, "alone in spite of peer discovery: the back end consul") {
-		t.Errorf("with consul: %s", said)
+	for _, do := range []func(int, string){l.keep, l.has} { // with data too: a reset would not help
+		l.begin(0, "", "--cluster-formation-peer-discovery-backend", "consul").ready()
+		do(0, "q")
+		l.nodes[0].stop()
+		if said := l.nodes[0].stdout.String(); !strings.Contains(said, "alone in spite of peer discovery: the back end consul") {
+			t.Errorf("with consul: %s", said)
+		}
 	}
 	l.begin(0, runbookCookie).ready()
 	l.has(0, "q")
