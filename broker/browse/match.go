@@ -83,6 +83,9 @@ const headersField = "headers."
 
 var states = []string{queue.StateReady.String(), queue.StateUnacked.String(), queue.StateDelayed.String()}
 
+// reasons are those for which a message is dead-lettered.
+var reasons = []string{"rejected", "expired", "maxlen", "delivery_limit"}
+
 // fields lists the named fields, other than headers.
 var fields = []field{
 	{name: "routing_key", of: func(m *Message, _ int64) value { return text(m.RoutingKey, true) }},
@@ -169,6 +172,9 @@ func DeathOf(m *Message) (d Death, ok bool) {
 func deathTime(m *Message) (seconds protocol.Timestamp, ok bool) {
 	died, _ := lastDeath(m)
 	at, _ := died.Lookup("time")
+	if n, is := at.Int(); is && n >= 0 { // JSON has no timestamps
+		return protocol.Timestamp(n), true
+	}
 	seconds, ok = at.Decode().(protocol.Timestamp)
 	return seconds, ok
 }
@@ -195,10 +201,24 @@ func header(m *Message, name string) value {
 	if n, is := v.Int(); is {
 		return number(n, true)
 	}
-	if seconds, is := v.Decode().(protocol.Timestamp); is {
-		return number(uint64(seconds), true)
+	switch n := v.Decode().(type) {
+	case protocol.Timestamp:
+		return number(uint64(n), true)
+	case protocol.Decimal: // client libraries write its value with a sign
+		return number(float64(int32(n.Value))/math.Pow10(int(n.Scale)), true)
+	case float32:
+		return number(asWritten(n), true)
 	}
 	return number(v.Float())
+}
+
+// asWritten returns the number that a float32 was made from: 19.99, not 19.98999977.
+func asWritten(n float32) float64 {
+	f := float64(n)
+	if f != math.Trunc(f) {
+		f, _ = strconv.ParseFloat(strconv.FormatFloat(f, 'g', -1, 32), 64) // it reads whatever FormatFloat writes
+	}
+	return f
 }
 
 // takes reports whether all conditions hold of a message.

@@ -148,6 +148,10 @@ func (p *parser) value(c *condition) error {
 	switch {
 	case c.field.numeric && (c.by == contains || c.by == lacks):
 		return p.wrong(begins, c.field.name+" is a number: it contains nothing")
+	case text == "" && (c.by == contains || c.by == lacks):
+		return p.wrong(begins, `every text contains ""`)
+	case c.field.name == "reason" && c.by == unequal && !slices.Contains(reasons, text): // = may look for what a client has written
+		return p.wrong(begins, fmt.Sprintf("the broker never gives the reason %q; it is one of %s", text, strings.Join(reasons, ", ")))
 	case c.field.words != nil && !slices.Contains(c.field.words, text):
 		return p.wrong(begins, fmt.Sprintf("%s is never %q; it is one of %s", c.field.name, text, strings.Join(c.field.words, ", ")))
 	case c.isText && c.field.name == "age":
@@ -186,6 +190,9 @@ func (p *parser) atQuote() bool { return p.atOneOf(`"'`) }
 
 // seconds reads an age: numbers with units, such as 1h30m; a number alone is seconds.
 func seconds(text string) (sum float64, err error) {
+	if text == "" || strings.Contains(text, "-") {
+		return 0, strconv.ErrSyntax
+	}
 	if n, err := parseNumber(text); err == nil {
 		return n.float, nil
 	}
