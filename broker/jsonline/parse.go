@@ -26,15 +26,16 @@ const originFlags = message.FlagLetter | message.FlagProducer
 
 // Parse reads a message that a Writer wrote.
 func Parse(text []byte) (m Message, err error) {
-	l, err := decode(bytes.TrimPrefix(text, []byte("\ufeff"))) // on any line, since files may be concatenated
+	text = bytes.TrimPrefix(text, []byte("\ufeff")) // on any line, since files may be concatenated
+	l, err := decode(text)
 	if err != nil {
 		return m, fmt.Errorf("%w: %w", errLine, err)
 	}
 	if l.Queue == "" || l.VHost == "" {
 		return m, fmt.Errorf("%w: it does not say which queue of which vhost", errLine)
 	}
-	if l.Body == nil && l.Payload != nil && l.Payload != "" { // the message would be stored with an empty body
-		return m, fmt.Errorf(`%w: it has a "payload": write that as "body", in Base64`, errLine)
+	if err := l.checkKeys(text); err != nil {
+		return m, fmt.Errorf("%w: %w", errLine, err)
 	}
 	if len(l.Record) == 0 {
 		m.Message, err = l.fromFields()
@@ -91,6 +92,24 @@ func decodeExact(text []byte, into any) error {
 	return err
 }
 
+// checkKeys rejects a line whose message would lose its body or its properties to a misnamed key. A line with a record may have further keys.
+func (l *readLine) checkKeys(text []byte) error {
+	switch {
+	case l.Body == nil && l.Payload != nil && l.Payload != "":
+		return errors.New(`it has a "payload": write that as "body", in Base64`)
+	case len(l.Record) == 0:
+		d := json.NewDecoder(bytes.NewReader(text))
+		d.DisallowUnknownFields()
+		return d.Decode(new(readLine))
+	case l.Body == nil:
+		var given struct{ Body json.RawMessage } // Writer may write null for an empty one
+		if json.Unmarshal(text, &given) != nil || given.Body == nil {
+			return errors.New(`it has no "body"`)
+		}
+	}
+	return nil
+}
+
 // checkAgainstRecord rejects a line whose readable fields were edited, since the record would override the edit.
 func (l *readLine) checkAgainstRecord(m *message.Message) error {
 	if _, err := protocol.ParseProperties(m.Props); err != nil {
@@ -137,9 +156,13 @@ func (l *readLine) fromFields() (m message.Message, err error) {
 	if list.Priority == message.NoPriority {
 		m.Flags |= message.FlagHighest
 	}
-	if ms, err := strconv.ParseUint(list.Expiration, 10, 64); err == nil {
+	if list.Present&protocol.FlagExpiration != 0 {
+		ms, err := strconv.ParseInt(list.Expiration, 10, 64)
+		if err != nil || ms < 0 {
+			return m, fmt.Errorf("expiration: %q is no number of milliseconds", list.Expiration)
+		}
 		m.Flags |= message.FlagExpiration
-		m.Expiration = ms
+		m.Expiration = uint64(ms)
 	}
 	m.Props = list.Append(nil)
 	if _, err = protocol.ParseProperties(m.Props); err != nil { // validate them as if a client had sent them

@@ -1,0 +1,38 @@
+package jsonline
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestASlipInAnEditedLineIsNotIgnored: the message would arrive without its body or its properties, and the original is deleted next.
+func TestASlipInAnEditedLineIsNotIgnored(t *testing.T) {
+	recorded, written := exported(t, "n", []byte("???")), string(lineWith(`"expiration":"10"`))
+	for _, c := range []struct{ line, from, to, says string }{
+		{recorded, `"body"`, `"data"`, `no "body"`},
+		{recorded, `,"body":"Pz8/"`, "", `no "body"`},
+		{written, `"body"`, `"data"`, `"data"`},
+		{written, `"properties"`, `"props"`, `"props"`},
+		{written, `"routing_key"`, `"routingKey"`, `"routingKey"`},
+		{written, `"10"`, `"10s"`, "expiration"},
+		{written, `"10"`, `"-1"`, "expiration"},
+	} {
+		text := strings.Replace(c.line, c.from, c.to, 1)
+		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), c.says) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestAnEmptyBodyIsImported(t *testing.T) {
+	for _, body := range [][]byte{nil, {}} {
+		if m, err := Parse([]byte(exported(t, "n", body))); err != nil || len(m.Body) > 0 {
+			t.Errorf("%#v comes back as %q, %v", body, m.Body, err)
+		}
+	}
+	for _, expiration := range []string{"0", "+10", "-0", "007"} { // as a client may publish them
+		if _, err := Parse(lineWith(`"expiration":"` + expiration + `"`)); err != nil {
+			t.Error(err)
+		}
+	}
+}
