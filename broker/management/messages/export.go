@@ -50,6 +50,9 @@ func (e exportAsked) Knowing(entry uint64) exportAsked {
 
 // exportMessages sends the messages currently in a queue as lines of JSON, without removing them.
 func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
+	if err := q.onlyParameters("match", "messages"); err != nil {
+		return nil, err
+	}
 	query := q.HTTP.URL.Query()
 	asked := exportAsked{browseAsked: browseAsked{Queue: one.ID, Match: query.Get("match")}}
 	asked.NoBCC = !q.Principal.IsOperator() && !q.Principal.HasTag(q.Catalog, "administrator")

@@ -80,6 +80,9 @@ func (q *request) importMessages() (*api.Answer, error) {
 
 // chooseTarget determines where messages go: to the queue in the path, to the queues in which they died, or to the queues they were exported from.
 func (in *messageImport) chooseTarget() error {
+	if err := in.onlyParameters("to"); err != nil {
+		return err
+	}
 	to := in.HTTP.URL.Query().Get("to")
 	switch _, named := in.Values["name"]; {
 	case named && to != "":

@@ -33,20 +33,12 @@ type jobOrder struct {
 	State  string          `json:"state,omitempty"` // empty: only return the job's status
 }
 
-// jobView is a job as its leader sees it.
-type jobView struct {
-	Queue uint64    `json:"queue"`
-	Job   queue.Job `json:"job"`
-	Now   int64     `json:"now"`   // log time
-	Full  []uint64  `json:"full"`  // target queues that reject the job's messages
-	Wrong string    `json:"wrong"` // why the job was not started
-	// NotLed means that the node does not lead the group, and has not proposed the start of the job.
-	NotLed bool `json:"not_led,omitempty"`
-}
-
 // moveMessages starts a job that moves messages out of a queue.
 func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
 	if err := q.refuseSelection(`name the messages in the body, by "match" or "messages"`); err != nil {
+		return nil, err
+	}
+	if err := q.onlyParameters(); err != nil {
 		return nil, err
 	}
 	task, err := q.task()
@@ -76,16 +68,6 @@ func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
 	}
 	q.record("queue.move", one, fmt.Sprintf("to %s: %s", to, cmp.Or(task.Match, which)))
 	return q.orderJob(jobOrder{Queue: one.ID, Task: written}, 201)
-}
-
-// refuseSelection fails if the query selects messages as that of a search does. A route that ignored it would take them all.
-func (q *request) refuseSelection(advice string) error {
-	for _, name := range []string{"match", "messages", "count", "offset", "since"} {
-		if q.HTTP.URL.Query().Has(name) {
-			return api.BadRequest(fmt.Sprintf("%q in the query selects nothing here: %s", name, advice))
-		}
-	}
-	return nil
 }
 
 // task reads from the body which messages to move, and where.
@@ -131,6 +113,9 @@ type given[T any] struct {
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (g *given[T]) UnmarshalJSON(data []byte) error {
+	if g.there {
+		return errors.New(`"match" or "messages" is given twice`)
+	}
 	g.there = true
 	return json.Unmarshal(data, &g.value)
 }
@@ -455,57 +440,4 @@ func (q *request) mayResume(order jobOrder) error {
 func (q *request) cancelJob(order jobOrder) (*api.Answer, error) {
 	order.State = "cancelled"
 	return q.orderJob(order, 200)
-}
-
-func (v *jobView) object(c *topology.Catalog) api.Object {
-	j := &v.Job
-	o := api.Object{
-		"id": fmt.Sprintf("%d-%d", v.Queue, j.Number), "state": j.State.String(), "total": j.Total, "looked_at": j.Looked, "moving": j.Moving,
-		"moved": j.Moved, "stayed": j.Stayed.Total(), "began": j.Begun,
-	}
-	if because := stayedBecause(&j.Stayed); len(because) > 0 {
-		o["stayed_because"] = because
-	}
-	if problem := v.problem(c); problem != "" {
-		o["problem"] = problem
-	}
-	if one := c.QueueByID(v.Queue); one != nil {
-		o["vhost"], o["queue"] = one.VHost, one.Name
-	}
-	var task jobs.Task
-	if json.Unmarshal(j.Task, &task) == nil {
-		o["user"], o["match"], o["to"] = task.User, task.Match, task.To
-		if len(task.Messages) > 0 {
-			o["named"] = len(task.Messages)
-		}
-	}
-	until := v.Now
-	if j.Ended != 0 {
-		o["ended"], until = j.Ended, j.Ended
-	}
-	o["rate"] = api.Float(float64(j.Moved) * 1000 / float64(max(until-j.Begun, 1)))
-	return o
-}
-
-// stayedBecause counts the messages that were not moved, by reason.
-func stayedBecause(all *queue.Stayed) api.Object {
-	o := api.Object{}
-	for why, name := range map[queue.Stay]string{
-		queue.StayHeld: "held", queue.StayNowhere: "nowhere_to_go", queue.StayForbidden: "forbidden", queue.StayDeleted: "queue_deleted",
-	} {
-		if all[why] > 0 {
-			o[name] = all[why]
-		}
-	}
-	return o
-}
-
-// problem describes what blocks the job's messages in flight, or returns "" if nothing does.
-func (v *jobView) problem(c *topology.Catalog) string {
-	for _, id := range v.Full {
-		if q := c.QueueByID(id); q != nil {
-			return fmt.Sprintf("the queue %q in vhost %q takes no more: it is full, or its nodes do not answer. Messages that wait for it: %d", q.Name, q.VHost, v.Job.Moving)
-		}
-	}
-	return ""
 }

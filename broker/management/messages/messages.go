@@ -7,7 +7,11 @@
 package messages
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/warrenmq/warren/broker/audit"
 	"github.com/warrenmq/warren/broker/client"
@@ -126,6 +130,29 @@ func (q *request) readable() (*topology.Queue, error) {
 		return nil, api.Refused(refusal)
 	}
 	return one, nil
+}
+
+// refuseSelection fails if the query selects messages as that of a search does. A route that ignored it would take them all.
+func (q *request) refuseSelection(advice string) error {
+	for _, name := range []string{"match", "messages", "count", "offset", "since"} {
+		if q.HTTP.URL.Query().Has(name) {
+			return api.BadRequest(fmt.Sprintf("%q in the query selects nothing here: %s", name, advice))
+		}
+	}
+	return nil
+}
+
+// onlyParameters fails if the query has any other parameter, or one twice. A route that ignored it would take other messages than were meant.
+func (q *request) onlyParameters(known ...string) error {
+	for name, values := range q.HTTP.URL.Query() {
+		switch {
+		case !slices.Contains(known, name):
+			return api.BadRequest(fmt.Sprintf("there is no parameter %q here; this route takes %s", name, cmp.Or(strings.Join(known, " or "), "none")))
+		case len(values) > 1:
+			return api.BadRequest(fmt.Sprintf("the parameter %q is given twice", name))
+		}
+	}
+	return nil
 }
 
 // record writes to the audit log who has read or moved messages.
