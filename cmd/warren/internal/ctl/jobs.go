@@ -129,9 +129,15 @@ func (c *call) move(match string, to any) (output, error) {
 func (c *call) awaitJob(j *jobOf) error {
 	shown := c.progress()
 	defer shown.end()
+	interrupted := make(chan struct{})
+	defer onSignal(func() { close(interrupted) })()
 	for j.State == "running" || j.State == "paused" {
 		shown.say("%s", j.bar())
-		time.Sleep(pollPause)
+		select {
+		case <-time.After(pollPause):
+		case <-interrupted:
+			return fail(exitUnavailable, "interrupted, but the job goes on: cancel_job %s stops it", j.ID)
+		}
 		*j = jobOf{ID: j.ID} // the API omits a problem that is over
 		if err := c.client.get(api("jobs", j.ID), j); err != nil {
 			return fail(exitUnavailable, "job %s goes on; list_jobs shows how far it is: %v", j.ID, err)

@@ -19,8 +19,8 @@ import (
 )
 
 var messageFileCommands = []*command{
-	{name: "export_messages", group: messagesGroup, args: "<queue> <file_path | \"-\"> [--vhost <vhost>] [--match <conditions>]", least: 2, most: 2, tools: "!",
-		help: "Writes the messages of a queue to a file, one line of JSON each, without removing them",
+	{name: "export_messages", group: messagesGroup, args: "<queue> <file_path | \"-\"> [--vhost <vhost>] [--match <conditions>] [--force]", least: 2, most: 2, tools: "!",
+		help: "Writes the messages of a queue to a file, one line of JSON each, without removing them; --force replaces a file",
 		banner: func(c *call) string {
 			if c.args[1] == "-" {
 				return ""
@@ -36,6 +36,9 @@ var messageFileCommands = []*command{
 
 // exportMessages writes messages to a file, which appears only when it is complete and synced, so that the messages can then be deleted safely.
 func exportMessages(c *call) (output, error) {
+	if old, err := os.Stat(c.args[1]); err == nil && c.args[1] != "-" && old.Mode().IsRegular() && old.Size() > 0 && !c.has("force") {
+		return output{}, fail(exitData, "%s exists, and may have the only copy of its messages: name another file, or replace it with --force", c.args[1])
+	}
 	from, err := c.client.stream(http.MethodGet, api("queues", c.host(), c.args[0], "messages", "export")+"?"+url.Values{"match": {c.more["match"]}}.Encode(), nil)
 	if err != nil {
 		return output{}, noQueue(err)

@@ -15,6 +15,9 @@ var usageColumns = []string{
 }
 
 func listUsage(c *call) (output, error) {
+	if c.vhost != "" {
+		return output{}, fail(exitUsage, "usage covers all vhosts: --group-by vhost shows each by itself")
+	}
 	query := url.Values{}
 	for option, parameter := range map[string]string{"from": "from", "to": "to", "group-by": "group_by"} {
 		if value, given := c.more[option]; given {
