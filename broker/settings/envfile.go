@@ -26,7 +26,7 @@ func (l *loading) envFile(file string) error {
 	}
 	text, err := os.ReadFile(file)
 	switch {
-	case errors.Is(err, os.ErrNotExist): // not an error, as in RabbitMQ
+	case errors.Is(err, os.ErrNotExist) && (l.partial || isAbsent(file)): // not an error, as in RabbitMQ
 		return nil
 	case err != nil:
 		return &ParseError{envFileVariable, err.Error()}

@@ -42,12 +42,15 @@ func parse(name string, text []byte) (lines []line, err error) {
 		if content == "" || content[0] == '#' {
 			continue
 		}
+		where := fmt.Sprintf("%s:%d", name, number)
 		if words := strings.Fields(content); words[0] == "include" && len(words) > 1 && words[1][0] != '=' {
-			files, _, _ := strings.Cut(words[1], "#")
-			lines = append(lines, line{value: files, number: number, include: true})
+			included, ok := includes(strings.TrimSpace(strings.TrimPrefix(content, "include")), number)
+			if !ok {
+				return nil, &ParseError{where, "include: put one name between quotes, with nothing behind it"}
+			}
+			lines = append(lines, included...)
 			continue
 		}
-		where := fmt.Sprintf("%s:%d", name, number)
 		key, value, found := strings.Cut(content, "=")
 		key = strings.TrimSpace(key)
 		if !found || key == "" || strings.ContainsAny(key, " \t\"'") {
@@ -75,6 +78,19 @@ func parse(name string, text []byte) (lines []line, err error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return lines, nil
+}
+
+// includes returns a line for each word behind "include", or one for a name between quotes.
+func includes(rest string, number int) (lines []line, ok bool) {
+	text, problem := unquote(rest)
+	names := strings.Fields(text)
+	if len(names) > 0 && (rest[0] == '\'' || rest[0] == '"') {
+		names = []string{text}
+	}
+	for _, name := range names {
+		lines = append(lines, line{value: name, number: number, include: true})
+	}
+	return lines, problem == ""
 }
 
 // quotes delimit a multi-line value.
