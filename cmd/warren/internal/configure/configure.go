@@ -56,6 +56,11 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	c.Encryption.Always = v.Boolean("encryption.new_vhosts")
 	defaults(v, &c)
 	warnOfSkipped(v, failed)
+	for _, warning := range v.Unmet() {
+		if failed != nil {
+			failed(warning)
+		}
+	}
 	var err error
 	if c.Logins, err = Logins(v, failed); err != nil {
 		return c, err
