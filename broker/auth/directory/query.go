@@ -22,9 +22,9 @@ type evaluation struct {
 	groups string // search base for groups
 }
 
-// errUndecided is the result of a query about an entry that is missing or hidden, and of a "for" without a matching clause. It denies, also
-// below a "not": a list of banned users that cannot be read must not admit them.
-var errUndecided = errors.New("the entry is missing or hidden, or no clause applies")
+// errUndecided is the result of a query about an entry that is missing or hidden, of a "for" without a matching clause, and of a faulty
+// comparison. It denies, also below a "not": a list of banned users that cannot be read must not admit them.
+var errUndecided = errors.New("the entry is missing or hidden, no clause applies, or a pattern or variable is invalid")
 
 // Query is a boolean query about a user.
 type Query func(*evaluation) (bool, error)
@@ -190,14 +190,24 @@ func compilePair(t erlang.Tuple, match bool) (Query, error) {
 		if err != nil {
 			return false, err
 		}
-		return slices.ContainsFunc(others, func(other string) bool {
-			if !match {
-				return slices.Contains(texts, other)
-			}
-			p, err := pattern.Compile(other)
-			return err == nil && slices.ContainsFunc(texts, p.Match)
-		}), nil
+		if match {
+			return matchAny(texts, others)
+		}
+		return slices.ContainsFunc(others, func(other string) bool { return slices.Contains(texts, other) }), nil
 	}, nil
+}
+
+// matchAny reports whether one of the texts matches one of the patterns. If none does and a pattern is invalid, that is undecided.
+func matchAny(texts, patterns []string) (yes bool, undecided error) {
+	for _, source := range patterns {
+		p, err := pattern.Compile(source)
+		if err != nil {
+			undecided = errUndecided
+		} else if slices.ContainsFunc(texts, p.Match) {
+			return true, nil
+		}
+	}
+	return false, undecided
 }
 
 // compileWords compiles a term that yields strings. In a pattern the variables are quoted, so that no name can widen it.
@@ -206,6 +216,9 @@ func compileWords(term any, isPattern bool) (words, error) {
 	text, isText := term.(string)
 	if len(t) == 2 && t[0] == erlang.Symbol("string") {
 		text, isText = t[1].(string)
+	}
+	if isText && hasUnknownVariable(text) {
+		return undecidedWords, nil
 	}
 	if isText {
 		quote := verbatim
@@ -222,14 +235,30 @@ func compileWords(term any, isPattern bool) (words, error) {
 	if !isText || !isName {
 		return nil, errors.New("attribute wants a distinguished name and the name of an attribute")
 	}
+	if hasUnknownVariable(dn) {
+		return undecidedWords, nil
+	}
 	return func(e *evaluation) ([]string, error) {
 		entries, err := e.search(e.fillDN(dn), ldap.ScopeBaseObject, "(objectClass=*)", name)
 		if len(entries) == 0 {
 			return nil, unlessUndecided(err)
 		}
-		return entries[0].GetAttributeValues(name), nil
+		return entries[0].GetEqualFoldAttributeValues(name), nil
 	}, nil
 }
+
+// variables are those that some query has.
+var variables = strings.Fields("username user_dn ad_domain ad_user vhost resource name permission routing_key variable_map.vhost variable_map.username")
+
+// hasUnknownVariable reports whether text has a ${NAME} that is never filled in.
+func hasUnknownVariable(text string) bool {
+	for _, name := range variables {
+		text = strings.ReplaceAll(text, "${"+name+"}", "")
+	}
+	return strings.Contains(text, "${")
+}
+
+func undecidedWords(*evaluation) ([]string, error) { return nil, errUndecided }
 
 // compileEntry compiles a query about one entry: whether it exists, or whether the user is a member of it.
 func compileEntry(name erlang.Symbol, t erlang.Tuple) (Query, error) {
@@ -275,7 +304,7 @@ func (e *evaluation) inNested(member, group, attribute string, scope int, seen m
 	if err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(entries, func(entry *ldap.Entry) bool { return strings.EqualFold(entry.DN, group) }) {
+	if slices.ContainsFunc(entries, func(entry *ldap.Entry) bool { return sameDN(entry.DN, group) }) {
 		return true, nil
 	}
 	for _, entry := range entries {
@@ -284,6 +313,13 @@ func (e *evaluation) inNested(member, group, attribute string, scope int, seen m
 		}
 	}
 	return false, nil
+}
+
+// sameDN reports whether two names are equal but for case, spaces between their parts, and the form of escapes.
+func sameDN(a, b string) bool {
+	first, errFirst := ldap.ParseDN(a)
+	second, errSecond := ldap.ParseDN(b)
+	return strings.EqualFold(a, b) || errFirst == nil && errSecond == nil && first.EqualFold(second)
 }
 
 // search returns the entries that match a filter; errUndecided if the base does not exist.
