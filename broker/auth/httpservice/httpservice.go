@@ -118,7 +118,11 @@ func (p parameters) encode() string {
 
 // ask sends a request and returns the tags after allow. Errors never include the request, which may contain a password.
 func (s *Service) ask(ctx context.Context, path string, form parameters) (tags []string, err error) {
-	method, address, body := http.MethodGet, path+"?"+form.encode(), io.Reader(nil)
+	separator := "?"
+	if strings.Contains(path, "?") {
+		separator = "&"
+	}
+	method, address, body := http.MethodGet, path+separator+form.encode(), io.Reader(nil)
 	if s.Post {
 		method, address, body = http.MethodPost, path, strings.NewReader(form.encode())
 	}
