@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -137,7 +138,7 @@ func (h *HAProxy) listen(out *strings.Builder, s *service) {
 	}
 	fmt.Fprintf(out, "\nlisten %s\n    bind :%d", s.name, s.bind)
 	if s.tls != "" {
-		out.WriteString(" ssl crt " + s.tls)
+		out.WriteString(" ssl crt " + oneWord(s.tls))
 	}
 	out.WriteString(balancing)
 	if reserve {
@@ -151,4 +152,12 @@ func (h *HAProxy) listen(out *strings.Builder, s *service) {
 		out.WriteString(" send-proxy-v2 check-send-proxy")
 	}
 	out.WriteString("\n" + servers.String())
+}
+
+// special matches the characters that end a word of the configuration, or mean something within one.
+var special = regexp.MustCompile(`[\x00-\x20#"'\\]`)
+
+// oneWord escapes a text, so that HAProxy reads it as it is.
+func oneWord(text string) string {
+	return special.ReplaceAllStringFunc(text, func(c string) string { return fmt.Sprintf(`\x%02x`, c) })
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 )
 
@@ -53,18 +54,32 @@ func (k *Keepalived) Config() (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("--address %q: it is an address with the length of its network, such as 192.168.1.100/24", address)
 		}
+		if err := k.checkAddress(i, ip); err != nil {
+			return "", err
+		}
 		priority := 100
 		if i%2 == k.Number-1 {
 			priority = 150
 		}
 		k.instance(&out, i+1, router(ip, routers), priority, address)
 	}
-	for _, peer := range k.Peers {
-		if net.ParseIP(peer) == nil {
-			return "", fmt.Errorf("--peers %q: it is the address of the other balancer", peer)
+	return out.String(), nil
+}
+
+// checkAddress fails if the i-th address repeats an earlier one, or if keepalived would ignore a peer for it: both balancers would then take it.
+func (k *Keepalived) checkAddress(i int, ip net.IP) error {
+	if slices.Contains(k.Addresses[:i], k.Addresses[i]) {
+		return fmt.Errorf("--address: %s is there twice", k.Addresses[i])
+	}
+	for _, text := range k.Peers {
+		switch peer := net.ParseIP(text); {
+		case peer == nil:
+			return fmt.Errorf("--peers %q: it is the address of the other balancer", text)
+		case (peer.To4() == nil) != (ip.To4() == nil):
+			return fmt.Errorf("--peers %s and --address %s: both have to be IPv4, or both IPv6", text, k.Addresses[i])
 		}
 	}
-	return out.String(), nil
+	return nil
 }
 
 // instance writes the VRRP instance of a virtual address.

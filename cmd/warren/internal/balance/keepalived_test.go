@@ -31,3 +31,16 @@ func TestPairsHaveRoutersOfTheirOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressesThatCannotWorkAreRefused(t *testing.T) {
+	for want, k := range map[string]Keepalived{
+		"twice":              {Addresses: []string{"10.0.0.1/24", "10.0.0.1/24"}},
+		"both IPv6":          {Addresses: []string{"10.0.0.1/24", "fd00::1/64"}, Peers: []string{"10.0.0.2"}},
+		"the other balancer": {Addresses: []string{"10.0.0.1/24"}, Peers: []string{"b2"}},
+	} {
+		k.Number = 1
+		if _, err := k.Config(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v", k, err)
+		}
+	}
+}

@@ -19,7 +19,7 @@ type options struct {
 
 // selecting are the options that select what a command acts on. An empty one is probably an unset variable in a script, and must not
 // mean everything, or the default.
-var selecting = []string{"vhost", "to-vhost", "node", "url", "data-dir", "match", "limit", "queue-pattern", "vhost-pattern"}
+var selecting = []string{"vhost", "to-vhost", "node", "url", "data-dir", "match", "limit", "queue-pattern", "vhost-pattern", "file", "zone", "certificate"}
 
 // switches are the options without a value, values those with one. Both map every name of an option to its long name.
 var (
