@@ -150,7 +150,7 @@ func TestTheBillAsATable(t *testing.T) {
 		"/,guest,2026-12-01T12:00:00Z,2026-12-01T14:00:00Z,1,"; status != http.StatusOK || !strings.HasPrefix(body, want) {
 		t.Errorf("%d: %s", status, body)
 	}
-	for _, query := range []string{"from=yesterday", "to=x", "group_by=queue"} {
+	for _, query := range []string{"from=yesterday", "to=x", "group_by=queue", "from=20261201", "to=1796133600000", "from=2026-12-02&to=2026-12-01", "vhost=v", "user=u"} {
 		if status, body := p.ask(query, ""); status != http.StatusBadRequest {
 			t.Errorf("%s: %d %s", query, status, body)
 		}

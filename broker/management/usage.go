@@ -2,6 +2,7 @@ package management
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -82,6 +83,9 @@ func (q *request) usage() (*api.Answer, error) {
 // usageAsked parses the query. By default it covers the entire retention period.
 func (q *request) usageAsked() (asked usage.Query, err error) {
 	query := q.HTTP.URL.Query()
+	if query.Has("vhost") || query.Has("user") {
+		return asked, errors.New("usage covers all vhosts and users: group_by shows each by itself")
+	}
 	by := "vhost,user"
 	if query.Has("group_by") {
 		by = query.Get("group_by")
@@ -97,15 +101,21 @@ func (q *request) usageAsked() (asked usage.Query, err error) {
 	if err != nil {
 		return asked, fmt.Errorf("to: %w", err)
 	}
+	if query.Get("from") != "" && query.Get("to") != "" && asked.From.After(asked.To) {
+		return asked, errors.New("from is later than to")
+	}
 	return asked, nil
 }
+
+// secondsDigits is the length of a time in seconds, from 2001 to 2286. Another number is a date without hyphens, or milliseconds.
+const secondsDigits = 10
 
 // parseTime parses a date, an RFC 3339 time, or seconds since the epoch.
 func parseTime(text string, otherwise time.Time) (time.Time, error) {
 	if text == "" {
 		return otherwise, nil
 	}
-	if seconds, err := strconv.ParseInt(text, 10, 64); err == nil {
+	if seconds, err := strconv.ParseInt(text, 10, 64); err == nil && (seconds == 0 || len(text) == secondsDigits) {
 		return time.Unix(seconds, 0), nil
 	}
 	for _, layout := range []string{time.DateOnly, "2006-01-02T15", "2006-01-02T15:04", time.RFC3339} {
@@ -113,7 +123,7 @@ func parseTime(text string, otherwise time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return otherwise, fmt.Errorf("%q is no time: it is like 2026-12-31 or 2026-12-31T23:00:00Z", text)
+	return otherwise, fmt.Errorf("%q is no time: it is like 2026-12-31, 2026-12-31T23:00:00Z, or seconds since 1970", text)
 }
 
 // unfiled returns the usage that the groups have not yet written to the metadata, and waits until this node sees what they have written. It
