@@ -22,7 +22,32 @@ func (b *Broker) newVHostKey(ctx context.Context, vhost string, has []topology.V
 	if b.config.old() {
 		return topology.VHostKey{}, errNotFinalised
 	}
+	if len(has) == 0 {
+		if err := b.checkMaster(ctx); err != nil {
+			return topology.VHostKey{}, err
+		}
+	}
 	return sealing.NewKey(ctx, b.config.Encryption.Service, vhost, has)
+}
+
+// checkMaster fails if a master key that all vhosts share fits none of them. It is the wrong one then, and a new vhost would be lost
+// when the operator replaces it.
+func (b *Broker) checkMaster(ctx context.Context) (err error) {
+	master, shared := b.config.Encryption.Service.(*sealing.Master)
+	if !shared {
+		return nil
+	}
+	for v := range b.editor.Catalog().VHosts {
+		if !v.Encrypted() {
+			continue
+		}
+		newest := v.Keys[len(v.Keys)-1]
+		if _, err = master.Unwrap(ctx, v.Name, newest.Wrapped, newest.By); !errors.Is(err, sealing.ErrLost) {
+			return nil
+		}
+		err = fmt.Errorf("the master key fits none of the encrypted vhosts, such as '%s': put the right key in place, or delete them", v.Name)
+	}
+	return err
 }
 
 // newsTime is the longest that a metadata change takes to reach another node.

@@ -318,6 +318,13 @@ func TestEncryptionOverHTTP(t *testing.T) {
 	if status, said := ask(t, b, "PUT", "/vhosts/%2F", `{"encrypted": true}`); status != 400 || !strings.Contains(said, "made without encryption") {
 		t.Error(status, said)
 	}
+	for _, slip := range []string{`"encryption": true`, `"Encrypted": true`, `"metadata": {"encrypted": true}`} {
+		put, _ := ask(t, b, "PUT", "/vhosts/w", "{"+slip+"}")
+		imported, said := ask(t, b, "POST", "/definitions", `{"vhosts": [{"name": "w", `+slip+"}]}")
+		if put != 400 || imported != 400 || b.Editor().Catalog().VHost("w") != nil {
+			t.Error(slip, put, imported, said)
+		}
+	}
 	if status, said := ask(t, b, "POST", "/vhosts/v/key", ""); status != 204 {
 		t.Error(status, said)
 	}
@@ -372,5 +379,33 @@ func TestMessagesMoveBetweenVHosts(t *testing.T) {
 	}
 	if _, got, ok := clients["%2F"].get(1, "q", true); !ok || got != "moved" {
 		t.Errorf("got %q", got)
+	}
+}
+
+// TestAWrongMasterKeyEncryptsNoNewVHost: its messages would be lost when the right key is put back.
+func TestAWrongMasterKeyEncryptsNoNewVHost(t *testing.T) {
+	var file atomic.Value
+	file.Store("r")
+	master, err := sealing.NewMaster(t.Context(), "this test", func(context.Context) ([]byte, error) { return []byte(strings.Repeat(file.Load().(string), 32)), nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := start(t, func(c *broker.Config) {
+		c.Encryption, c.Logger = broker.Encryption{Service: master}, new(zerolog.Nop())
+	})
+	for _, step := range []struct {
+		key, method, vhost string
+		status             int
+	}{
+		{"r", "PUT", "a", 201}, {"w", "PUT", "b", 400}, {"r", "PUT", "b", 201},
+		{"w", "DELETE", "a", 204}, {"w", "PUT", "c", 400}, {"w", "DELETE", "b", 204}, {"w", "PUT", "c", 201},
+	} {
+		file.Store(step.key)
+		if err := master.Reload(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if status, said := ask(t, b, step.method, "/vhosts/"+step.vhost, `{"encrypted": true}`); status != step.status {
+			t.Fatal(step, status, said)
+		}
 	}
 }

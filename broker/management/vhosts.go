@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/warrenmq/warren/broker/erlang"
@@ -75,6 +76,9 @@ func (q *request) vhostObject(v *topology.VHost) api.Object {
 }
 
 func (q *request) putVHost(body api.Object) (*api.Answer, error) {
+	if err := checkEncryptionKey(body); err != nil {
+		return nil, err
+	}
 	delete(body, "metadata") // only definitions files use this key
 	if body["default_queue_type"] == nil {
 		body["default_queue_type"] = body["defaultqueuetype"] // its old name
@@ -128,7 +132,7 @@ func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) 
 	}
 	protected, wrong2 := api.Flag(saysProtected, "protected_from_deletion")
 	encrypted, wrong3 := api.Flag(body, "encrypted")
-	if err := cmp.Or(wrong, wrong2, wrong3); err != nil {
+	if err := cmp.Or(wrong, wrong2, wrong3, checkEncryptionKey(body)); err != nil {
 		return nil, err
 	}
 	_, traced := saysTracing["tracing"]
@@ -146,6 +150,19 @@ func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) 
 			r.Encrypt = &encrypted
 		}
 	}, nil
+}
+
+// checkEncryptionKey refuses what seems to ask for encryption and would be ignored, as other unknown keys are.
+func checkEncryptionKey(body api.Object) error {
+	inner, _ := body["metadata"].(api.Object)
+	for place, o := range []api.Object{body, inner} {
+		for key := range o {
+			if strings.HasPrefix(strings.ToLower(key), "encrypt") && (key != "encrypted" || place > 0) {
+				return api.BadRequest(strconv.Quote(key) + ` would encrypt nothing: write "encrypted": true, outside "metadata"`)
+			}
+		}
+	}
+	return nil
 }
 
 // readQueueType reads the default queue type of a vhost; "" is none.
