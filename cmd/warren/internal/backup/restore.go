@@ -56,7 +56,7 @@ func Restore(from io.Reader, dir string, partly bool, tell Progress) (r Result, 
 		os.Exit(1)
 	}})
 	if err == nil {
-		into := &filler{in: in, store: s, partly: partly, tell: tell, result: &r}
+		into := &filler{in: in, store: s, partly: partly, tell: tell, result: &r, queues: queuesOf{}}
 		err = errors.Join(into.run(), s.Close())
 	}
 	if err == nil {
@@ -176,6 +176,7 @@ type filler struct {
 	result *Result
 
 	revision uint64 // of the newest metadata
+	queues   queuesOf
 }
 
 func (f *filler) run() error {
@@ -185,7 +186,7 @@ func (f *filler) run() error {
 			break
 		}
 		if damaged, is := errors.AsType[*damagedBlock](err); is && f.partly {
-			f.result.Missing = append(f.result.Missing, damaged.Error())
+			f.result.Missing = append(f.result.Missing, damaged.Error()+f.queues.in(damaged.group))
 			continue
 		}
 		if err != nil {
@@ -198,6 +199,9 @@ func (f *filler) run() error {
 		f.tell(f.in.at, f.in.place, len(f.result.Groups))
 	}
 	for _, group := range f.result.Groups {
+		if f.partly {
+			f.markLostHead(group)
+		}
 		if err := raftlog.Alone(f.store, group, 1); err != nil {
 			if !f.partly {
 				return err
@@ -206,6 +210,19 @@ func (f *filler) run() error {
 		}
 	}
 	return f.resetIdentity()
+}
+
+// markLostHead gives a group that lacks its first block a snapshot whose head ends after its version. So the group counts as damaged, and
+// its entries stay for an export. Otherwise it would pass for a new group without members, and opening it would remove later generations.
+func (f *filler) markLostHead(group uint64) {
+	for _, key := range [][]byte{keys.Beginning(group), keys.SnapshotHead(group)} {
+		if _, there, err := f.store.Get(key); there || err != nil { // raftlog.Alone reports the error
+			return
+		}
+	}
+	b := f.store.NewBatch()
+	b.Set(keys.SnapshotHead(group), binary.LittleEndian.AppendUint64(nil, 1))
+	f.store.CommitAndWait(b)
 }
 
 // take writes the pairs of a block.
@@ -230,6 +247,7 @@ func (f *filler) take(b *block) error {
 				return fmt.Errorf("%w: metadata", ErrDamaged)
 			}
 			f.revision = max(f.revision, binary.LittleEndian.Uint64(value))
+			_ = f.queues.note(key, value) // which never fails
 			value = append(value[:8:8], topology.Restored(keys.MetaName(key), value[8:])...)
 		}
 		batch.Set(key, value)

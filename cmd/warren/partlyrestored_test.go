@@ -1,0 +1,39 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestARestoreThatLacksAWholeGroup names that group's queues, shows as damaged, and serves the other group.
+func TestARestoreThatLacksAWholeGroup(t *testing.T) {
+	dir := t.TempDir()
+	ch := run(t, dir, "--data-dir", "data").channel()
+	for _, name := range []string{"lost", "kept"} { // one in each group
+		if _, err := ch.QueueDeclare(name, true, false, false, false, nil); err != nil {
+			t.Fatal(err)
+		}
+		publish(t, ch, name, "body of "+name)
+	}
+	file, copied := filepath.Join(dir, "backup"), filepath.Join(dir, "copy")
+	command(t, "backup", "--data-dir", filepath.Join(dir, "data"), file)
+	whole, err := os.ReadFile(file)
+	if err == nil {
+		err = os.WriteFile(file, bytes.Replace(whole, []byte("body of lost"), []byte("bOdy of lost"), 1), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := launch(t, dir, "restore", "--partly", file, copied); r.ends() != 1 || !strings.Contains(r.stderr.String(), `it has the queues ["lost"]`) {
+		t.Errorf("the restore said: %s", r.stderr.String())
+	}
+	if said, code := verify(t, copied); code != 1 {
+		t.Errorf("exit code %d: %s", code, said)
+	}
+	if got := all(t, run(t, dir, "--data-dir", copied).channel(), "kept"); len(got) != 1 {
+		t.Errorf("the intact queue has %d messages", len(got))
+	}
+}
