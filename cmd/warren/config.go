@@ -33,6 +33,9 @@ func config(args []string) error {
 		for _, warning := range values.Warnings {
 			fmt.Fprintln(os.Stderr, "warren:", warning)
 		}
+		for _, warning := range values.Unmet() {
+			fmt.Fprintln(os.Stderr, "warren:", warning)
+		}
 		for _, idle := range values.Idle {
 			fmt.Fprintln(os.Stderr, "warren:", idle, "has no meaning in Warren")
 		}

@@ -117,7 +117,7 @@ prometheus.tcp.port = 0
 
 func TestEffectiveSettings(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, "c.conf", "default_pass = canary\nheartbeat = 9\n")
+	write(t, dir, "c.conf", "default_pass = canary\nheartbeat = 9\nssl_options.crl_sources.1 = crls\n")
 	cmd := exec.Command(binary, "config", "effective", "--config", "c.conf", "--frame-max", "9999")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "WARREN_CHANNEL_MAX=77")
@@ -132,7 +132,7 @@ func TestEffectiveSettings(t *testing.T) {
 	}
 	for _, want := range []string{
 		"default_pass = *** # c.conf:1", "heartbeat = 9 # c.conf:2", "frame_max = 9999 # --frame-max", "channel_max = 77 # WARREN_CHANNEL_MAX",
-		"default_vhost = / # default",
+		"default_vhost = / # default", "warren: c.conf:3: ssl_options.crl_sources.1 has no effect without ssl_options.crl_check",
 	} {
 		if !said[want] {
 			t.Errorf("%q is missing in\n%s", want, out)
