@@ -117,7 +117,7 @@ prometheus.tcp.port = 0
 
 func TestEffectiveSettings(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, "c.conf", "default_pass = canary\nheartbeat = 9\nssl_options.crl_sources.1 = crls\n")
+	write(t, dir, "c.conf", "default_pass = canary\nheartbeat = 9\nssl_options.crl_sources.1 = http\n")
 	cmd := exec.Command(binary, "config", "effective", "--config", "c.conf", "--frame-max", "9999")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "WARREN_CHANNEL_MAX=77")
