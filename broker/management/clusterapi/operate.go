@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -168,8 +169,8 @@ func (q *request) moveLeader() (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	var group uint64
-	if _, err := fmt.Sscanf(q.Values["group"], "%d", &group); err != nil || q.Nodes.Wanted()[group].Members == nil {
+	group, err := strconv.ParseUint(q.Values["group"], 10, 64)
+	if err != nil || q.Nodes.Wanted()[group].Members == nil {
 		return nil, api.Missing(fmt.Sprintf("there is no group %s", q.Values["group"]))
 	}
 	return api.Done(api.Wrong(q.Nodes.Transfer(q.Context(), group, n.ID)))
