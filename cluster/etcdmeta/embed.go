@@ -58,8 +58,9 @@ func (o *EmbedOptions) advertised() (client, peer string) {
 // ErrNotLost is returned for a member that can reach a quorum.
 var ErrNotLost = errors.New("most members of etcd can be reached from here: nothing is lost")
 
-// ErrRemoved is returned for a member that the others have removed from their cluster.
-var ErrRemoved = errors.New("the cluster has forgotten this node, and removed its member of etcd")
+// ErrRemoved is returned for a member that the others have removed from their cluster. GiveUpOthers removes those of surviving nodes too.
+var ErrRemoved = errors.New("the cluster has forgotten this node, and removed its member of etcd " +
+	"(if warren cluster recover did that, keep the data here, and follow docs/cluster.md instead)")
 
 // errBehind is returned for a member that does not become ready though it has found a leader.
 var errBehind = errors.New("the embedded etcd found a leader, and has not caught up with it in time (its link or disk may be too slow, or others have stopped)")
