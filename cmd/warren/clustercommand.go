@@ -158,7 +158,7 @@ func (c *clusterCall) init() error {
 		return err
 	}
 	if !made {
-		fmt.Fprintf(c.out, "%s is in order as it is\n", c.dir)
+		fmt.Fprintf(c.out, "%s holds the authority, so this node can give out tokens. Its certificate is in order as it is\n", c.dir)
 		return nil
 	}
 	fmt.Fprintf(c.out, "%s holds this node's certificate\n", c.dir)
@@ -265,6 +265,7 @@ func (c *clusterCall) recover() error {
 	} else if err != nil {
 		return configure.ExplainCluster(c.values, err)
 	}
-	fmt.Fprintln(c.out, "the member of etcd on this node is the only one now: start the node, and see warren doctor")
+	fmt.Fprintln(c.out, "the member of etcd on this node is the only one now: start the node, and see warren doctor. "+
+		"Do not reset other nodes that have survived, since they may have the last copy of a group: docs/cluster.md says how they join again")
 	return nil
 }

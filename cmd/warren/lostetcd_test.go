@@ -40,7 +40,7 @@ func TestOneOfThreeGoesOn(t *testing.T) {
 	l.nodes[0].kill() // in order it stops too, and complains of etcd
 	for range 2 {     // the second time it is what it was made
 		said := command(t, recovers...)
-		if !strings.Contains(said, "is the only one now") {
+		if !strings.Contains(said, "is the only one now") || !strings.Contains(said, "Do not reset") {
 			t.Error(said)
 		}
 	}
