@@ -1,6 +1,6 @@
 // <argument-list>: names with values and their types, as queues, exchanges, bindings and policies have them. Its value is an object.
 
-import { isNumber, numberOf, parseExactly } from './json.js';
+import { isNumber, parseExactly } from './json.js';
 import { draw, h } from './tree.js';
 
 /**
@@ -35,7 +35,13 @@ class ArgumentList extends HTMLElement {
   }
 
   get value() {
-    return Object.fromEntries(this.#rows.filter(({ name }) => name).map((row) => [row.name, read(row)]));
+    const rows = this.#rows.filter(({ name, text }) => name || text);
+    for (const [i, { name, text }] of rows.entries()) {
+      if (!name) throw new RangeError(`The value ${text} has no name.`);
+      if (name !== name.trim()) throw new RangeError(`The name "${name}" begins or ends with a blank.`);
+      if (rows.findIndex((other) => other.name === name) < i) throw new RangeError(`${name} is there twice.`);
+    }
+    return Object.fromEntries(rows.map((row) => [row.name, read(row)]));
   }
 
   #draw() {
@@ -54,7 +60,7 @@ class ArgumentList extends HTMLElement {
             },
           }),
           row.type === 'yes or no'
-            ? h('select', { 'aria-label': 'Value', value: row.text || 'true', oninput: (/** @type {any} */ event) => { row.text = event.target.value; } }, ['true', 'false'].map((word) => h('option', { value: word }, word)))
+            ? h('select', { 'aria-label': 'Value', value: String(read(row)), oninput: (/** @type {any} */ event) => { row.text = event.target.value; } }, ['true', 'false'].map((word) => h('option', { value: word }, word)))
             : h('input', { 'aria-label': 'Value', placeholder: 'value', value: row.text, spellcheck: 'false', oninput: (/** @type {any} */ event) => { row.text = event.target.value; } }),
           h('select', { 'aria-label': 'Type', value: row.type, oninput: (/** @type {any} */ event) => { row.type = event.target.value; this.#draw(); } }, types.map((type) => h('option', { value: type }, type))),
           h('button', { type: 'button', 'aria-label': `Remove ${row.name || 'this line'}`, onclick: () => { this.#rows = this.#rows.filter((other) => other !== row); this.#draw(); } }, '×'),
@@ -69,15 +75,15 @@ function read({ name, text, type }) {
   const wrong = () => new RangeError(`${name}: ${text || 'nothing'} is not ${{ number: 'a number', JSON: 'JSON', text: '', 'yes or no': '' }[type]}`);
   if (type === 'text') return text;
   if (type === 'yes or no') return text !== 'false';
-  if (type === 'number') {
-    if (text.trim() === '' || !Number.isFinite(Number(text))) throw wrong();
-    return numberOf(text);
-  }
+  let value;
   try {
-    return parseExactly(text);
+    value = parseExactly(text); // 1.000 must not become 1: where a whole number is needed, the broker refuses it
   } catch {
     throw wrong();
   }
+  if (type === 'number' && !isNumber(value)) throw wrong();
+  if (/^-?\d+$/.test(text.trim()) && BigInt.asIntN(64, BigInt(text)) !== BigInt(text)) throw new RangeError(`${name}: ${text} does not fit into 64 bits. Send it as text.`);
+  return value;
 }
 
 customElements.define('argument-list', ArgumentList);

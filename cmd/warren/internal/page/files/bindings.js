@@ -48,7 +48,7 @@ const unbind = (at, b) => ask({
  * @param {{vhost: string, source?: string, destination?: string, key?: string}} known
  */
 export const bind = (at, { vhost, source, destination, key }) => ask({
-  title: source !== undefined ? `Bind ${visible(source)} to …` : `Bind ${visible(destination ?? '')} to an exchange`, verb: 'Bind',
+  title: source !== undefined ? `Bind ${visible(source)} to …` : `Bind ${visible(destination ?? '')} to an exchange`, vhost, verb: 'Bind',
   fields: [
     ...(source === undefined ? [{ name: 'source', label: 'From exchange', required: true }] : [
       { name: 'kind', label: 'To', kind: /** @type {const} */ ('choice'), choices: /** @type {[string, string][]} */ ([['queue', 'a queue'], ['exchange', 'an exchange']]) },

@@ -70,7 +70,7 @@ const close = (c, user) => ask({
   title: `Close the connection of ${visible(c.user_provided_name || c.name)}?`, verb: 'Close the connection', loses: true,
   text: h('p', null, `${counted(c.channels, 'channel')} ${c.channels === 1 ? 'ends' : 'end'} with it. What its consumers have not acknowledged goes back to the queues. Most clients connect again at once.`),
   fields: [{ name: 'reason', label: 'Reason, as the client is told it', value: `Closed by ${user}` }],
-  run: ({ reason }) => send('DELETE', path('connections', c.name), undefined, { 'X-Reason': encodeURI(reason).replaceAll('%20', ' ') }),
+  run: ({ reason }) => send('DELETE', path('connections', c.name), undefined, { 'X-Reason': String.fromCharCode(...new TextEncoder().encode(reason)) }), // a header takes bytes
 }).then(() => go('connections'));
 
 const shown = ['name', 'vhost', 'user', 'confirm', 'transactional', 'state', 'consumer_count', 'prefetch_count', 'messages_unacknowledged', 'messages_unconfirmed', 'message_stats.publish_details',

@@ -12,22 +12,24 @@ import { draw, h, make } from './tree.js';
  * @typedef {object} Field
  * @property {string} name
  * @property {string} label
- * @property {'text' | 'password' | 'number' | 'choice' | 'check' | 'long' | 'arguments' | 'file'} [kind] text if nothing is said
+ * @property {'text' | 'password' | 'name' | 'number' | 'choice' | 'check' | 'long' | 'arguments' | 'file'} [kind] text if nothing is said; a name is that of something new; a number is whole
  * @property {any} [value]
  * @property {(string | [string, string])[]} [choices]
  * @property {string} [hint]
  * @property {boolean} [required]
+ * @property {number} [least] of a number
  * @property {[field: string, values: string[]]} [only] it is asked for when another field has one of these values
  * @property {import('./arguments.js').Known[]} [known] arguments that are offered
  *
  * @typedef {object} Question
  * @property {string} title
- * @property {string} [vhost] of what is about to be lost: others may have one of the same name
+ * @property {string} [vhost] of what is about to change: others may have one of the same name
+ * @property {import('./place.js').Place} [from] where it was asked for, if the broker had to answer first: whoever has left is not asked
  * @property {Child} [text]
  * @property {Field[]} [fields]
  * @property {string} verb what the button says
  * @property {boolean} [loses] something is lost
- * @property {(values: Record<string, any>) => Promise<unknown>} run does it; what it throws is shown
+ * @property {(values: Record<string, any>, edited: Record<string, any>) => Promise<unknown>} run does it, given all values and those that the user has changed; what it throws is shown
  */
 
 /**
@@ -37,25 +39,29 @@ import { draw, h, make } from './tree.js';
  */
 export function ask(question) {
   return new Promise((resolve) => {
-    if (document.querySelector('dialog[open]')) return; // after a double click or a late answer
+    if (document.querySelector('dialog[open]') || question.from?.isLeft()) return; // after a double click or a late answer
+    const fields = question.fields ?? [];
     const problem = make(h('p', { class: 'problem', role: 'alert' }));
     const form = h('form', { method: 'dialog' },
       h('h2', { id: 'question' }, question.title),
       question.vhost !== undefined && h('p', { class: 'quiet' }, 'In the virtual host ', h('bdi', null, visible(question.vhost))),
       question.text,
-      (question.fields ?? []).map(input),
+      fields.map(input),
       h('footer', null,
         h('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel'),
-        h('button', { class: question.loses ? 'danger' : 'main', type: 'submit' }, question.verb)));
+        h('button', { class: question.loses ? 'danger' : 'main', type: 'submit', onclick: (/** @type {MouseEvent} */ event) => !isRepeated(event) }, question.verb)));
     const dialog = /** @type {HTMLDialogElement} */ (make(h('dialog', { 'aria-labelledby': 'question' }, form)));
     const made = /** @type {HTMLFormElement} */ (dialog.firstElementChild);
     made.insertBefore(problem, made.lastElementChild);
     const button = /** @type {HTMLButtonElement} */ (made.querySelector('[type=submit]'));
+    const offered = fields.map((f) => JSON.stringify(entered(made, f)));
     made.onsubmit = async (event) => {
       event.preventDefault();
       button.disabled = true;
       try {
-        await question.run(await read(made, question.fields ?? []));
+        const values = fields.map((f) => [f.name, read(f, entered(made, f))]);
+        const edited = values.filter((_, i) => JSON.stringify(entered(made, fields[i])) !== offered[i]);
+        await question.run(Object.fromEntries(values), Object.fromEntries(edited));
         dialog.close();
         resolve();
       } catch (error) {
@@ -64,13 +70,16 @@ export function ask(question) {
       }
       button.disabled = false;
     };
-    made.oninput = () => choose(made, question.fields ?? []);
-    choose(made, question.fields ?? []);
+    made.oninput = () => choose(made, fields);
+    choose(made, fields);
     dialog.onclose = () => dialog.remove();
     document.body.append(dialog);
     dialog.showModal();
   });
 }
+
+/** Whether this is the second click of a double click. It may hit a button that the first has brought up, or turned into its opposite. @param {MouseEvent} event */
+export const isRepeated = (event) => event.detail > 1;
 
 /** Closes whatever is open. */
 export function closeDialogs() {
@@ -82,7 +91,8 @@ function choose(form, fields) {
   for (const { name, only } of fields) {
     if (!only) continue;
     const [asked, other] = [name, only[0]].map((field) => /** @type {HTMLInputElement} */ (form.elements.namedItem(field)));
-    /** @type {HTMLElement} */ (asked.parentElement).hidden = !only[1].includes(other.value);
+    asked.disabled = !only[1].includes(other.value); // so it is not required either
+    /** @type {HTMLElement} */ (asked.parentElement).hidden = asked.disabled;
   }
 }
 
@@ -111,26 +121,30 @@ function input(f) {
       return h('div', { class: 'field' }, label, h('textarea', { ...common, rows: 5, value: f.value ?? '', spellcheck: 'false' }), hint);
     case 'arguments':
       return h('fieldset', { class: 'field' }, h('legend', null, f.label), h('argument-list', { 'data-name': f.name, '.known': f.known ?? [], '.value': f.value ?? {} }), hint);
-    default:
+    default: // numbers are text too: a browser's field for numbers swallows commas and units
       return h('div', { class: 'field' }, label, h('input', {
-        ...common, type: f.kind ?? 'text', value: f.kind === 'file' ? undefined : f.value ?? '', step: f.kind === 'number' ? 'any' : null,
+        ...common, type: f.kind === 'password' || f.kind === 'file' ? f.kind : 'text', value: f.kind === 'file' ? undefined : f.value ?? '',
         autocomplete: f.kind === 'password' ? 'new-password' : 'off', spellcheck: 'false',
       }), hint);
   }
 }
 
-/** @param {HTMLFormElement} form @param {Field[]} fields */
-async function read(form, fields) {
-  /** @type {Record<string, any>} */
-  const values = {};
-  for (const { name, kind } of fields) {
-    const element = /** @type {any} */ (kind === 'arguments' ? form.querySelector(`[data-name="${name}"]`) : form.elements.namedItem(name));
-    if (kind === 'check') values[name] = element.checked;
-    else if (kind === 'file') values[name] = element.files[0];
-    else if (kind === 'number') values[name] = element.value === '' ? undefined : numberOf(element.value);
-    else values[name] = element.value;
+/** What a field holds. @param {HTMLFormElement} form @param {Field} f */
+function entered(form, { name, kind }) {
+  const element = /** @type {any} */ (kind === 'arguments' ? form.querySelector(`[data-name="${name}"]`) : form.elements.namedItem(name));
+  return kind === 'check' ? element.checked : kind === 'file' ? element.files[0] : element.value;
+}
+
+/** The value of a field. What is probably a slip is refused. @param {Field} f @param {any} given */
+function read({ kind, label, least }, given) {
+  if (kind === 'name' && given !== given.trim()) throw new RangeError(`${label}: it begins or ends with a blank.`);
+  if (kind === 'password' && given && !given.trim()) throw new RangeError(`${label}: it has only blanks.`);
+  if (kind !== 'number') return given;
+  if (given === '') return undefined;
+  if (!/^-?\d+$/.test(given.trim()) || Number(given) < (least ?? -Infinity)) {
+    throw new RangeError(`${label}: ${given.trim() || 'a blank'} is not a whole number${least === undefined ? '' : ` from ${least} on`}. Write digits, without a unit or a separator.`);
   }
-  return values;
+  return numberOf(given);
 }
 
 /** Says for a moment what was done, or what was not. @param {string} text @param {boolean} [failed] */

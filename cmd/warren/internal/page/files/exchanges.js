@@ -50,7 +50,7 @@ function add(at) {
     title: 'Add an exchange', verb: 'Add it',
     fields: [
       { name: 'vhost', label: 'Virtual host', value: at.vhost || '/', required: true },
-      { name: 'name', label: 'Name', required: true },
+      { name: 'name', label: 'Name', kind: 'name', required: true },
       { name: 'type', label: 'Type', kind: 'choice', choices: ['direct', 'fanout', 'topic', 'headers', 'x-consistent-hash', 'x-delayed-message', 'x-jms-topic', 'x-local-random', 'x-message-deduplication', 'x-modulus-hash', 'x-random', 'x-recent-history'] },
       { name: 'durable', label: 'Durable', kind: 'check', value: true, hint: 'It is there after a restart.' },
       { name: 'auto_delete', label: 'Delete with its last binding', kind: 'check' },
@@ -83,7 +83,7 @@ export const exchange = {
     const own = x.name === '' || x.name.startsWith('amq.');
     return [
       heading('Exchange', visible(x.name) || '(default exchange)', features(x), [
-        !x.internal && button('Publish', () => publish(at, x.vhost, x.name, at.state.tried?.key), 'main'), !own && button('Delete', () => remove(x, from.length + to.length), 'danger')]),
+        !x.internal && button('Publish', () => publish(at, x.vhost, { exchange: x.name, key: at.state.tried?.key }), 'main'), !own && button('Delete', () => remove(x, from.length + to.length), 'danger')]),
       h('div', { class: 'charts' }, rateChart(x.message_stats ?? { publish_in_details: {}, publish_out_details: {} })),
       rangeChoice(at),
       facts([['Virtual host', link(['vhosts', x.vhost])], ['Type', x.type], ['Arguments', pairs(x.arguments)], ['Policy', x.policy && link(['policies', x.vhost, x.policy])]]),

@@ -62,18 +62,18 @@ async function countReady(q, { match = '', messages }) {
 export async function discard(at, q, which) {
   const many = await countReady(q, which);
   await ask({
-    title: `Delete messages of ${visible(q.name)}?`, vhost: q.vhost, verb: `Delete ${many}`, loses: true, run: () => begin(q, which, 'nowhere'),
-    text: [which.match && h('p', null, h('code', null, visible(which.match))), h('p', null, `${many} will be lost. What consumers hold stays.`)],
+    title: `Delete messages of ${visible(q.name)}?`, vhost: q.vhost, from: at, verb: `Delete ${many}`, loses: true, run: () => begin(q, which, 'nowhere'),
+    text: [which.match && h('p', null, h('code', null, visible(which.match))), h('p', null, `${many} will be lost${which.messages ? '' : ', and those like them that come until you confirm'}. What consumers hold stays.`)],
   });
   await begun(at, 'The messages are being deleted.');
 }
 
 /** Asks where messages are to go, and begins the job. @param {Place} at @param {Json} q @param {Which} which */
 export const move = async (at, q, which) => ask({
-  title: `Move ${await countReady(q, which)} out of ${visible(q.name)}`, vhost: q.vhost, verb: 'Move',
+  title: `Move ${await countReady(q, which)} out of ${visible(q.name)}`, vhost: q.vhost, from: at, verb: 'Move',
   text: [which.match && h('p', null, h('code', null, visible(which.match))), h('p', null, 'Each stays here until its new queue has it. What consumers hold is not touched.')],
   fields: [
-    { name: 'to', label: 'To', kind: 'choice', choices: places }, { name: 'name', label: 'Name', only: ['to', ['queue', 'other']] },
+    { name: 'to', label: 'To', kind: 'choice', choices: places }, { name: 'name', label: 'Name', required: true, only: ['to', ['queue', 'other']] },
     { name: 'key', label: 'Routing key', hint: 'Empty: each message keeps its own.', only: ['to', ['other']] },
   ],
   run: ({ to, name, key }) => begin(q, which, target(to, name, key)),

@@ -87,7 +87,7 @@ async function listVHosts() {
 
 /** Reads the address: #/queues/%2F/orders?sort=name */
 function read() {
-  const [path, query] = location.hash.replace(/^#\/?/, '').split('?');
+  const [path, query] = location.hash.replace(/^#\/?/, '').split(/\?(.*)/s);
   const parts = path.split('/').filter((part) => part !== '').map((part) => {
     try {
       return decodeURIComponent(part);
@@ -105,7 +105,9 @@ async function move() {
   going = new AbortController();
   const { path, query } = read();
   const stays = place && JSON.stringify(place.path) === JSON.stringify(path);
-  const at = /** @type {Place} */ ({ path, query, signal: going.signal, user, vhost: vhost(), several: about.vhosts.length > 1 && !vhost(), state: stays ? place?.state : {}, refresh: () => look(at), redraw: () => show(at),
+  const at = /** @type {Place} */ ({ path, query, signal: going.signal, user, vhost: vhost(), several: about.vhosts.length > 1 && !vhost(), state: stays ? place?.state : {},
+    // Callers may have waited, and the query may have changed meanwhile: these act on what is shown now.
+    refresh: async () => { if (place && !at.isLeft()) await look(place); }, redraw: () => { if (place && !at.isLeft()) show(place); }, isLeft: () => place?.state !== at.state,
     set: (changes) => {
       const now = read();
       if (JSON.stringify(now.path) !== JSON.stringify(path)) return; // they have gone elsewhere meanwhile
@@ -184,7 +186,7 @@ function header(at) {
     h('div', { class: 'bar' },
       h('a', { class: 'brand', href: '#/' }, h('img', { src: 'page/icon.svg', alt: '', width: 24, height: 24 }), 'Warren'),
       h('span', { class: 'cluster', title: 'Cluster' }, about.cluster),
-      h('label', null, h('span', null, 'Virtual host '), h('select', { value: vhost(), onfocus: listVHosts, onchange: (/** @type {any} */ event) => { localStorage.setItem('vhost', event.target.value); void move(); } },
+      h('label', null, h('span', null, 'Virtual host '), h('select', { value: at.vhost, onfocus: listVHosts, onchange: (/** @type {any} */ event) => { localStorage.setItem('vhost', event.target.value); void move(); } },
         h('option', { value: '' }, 'All'), about.vhosts.map((name) => h('option', { value: name }, name)))),
       h('label', null, h('span', null, 'Refresh '), h('select', { value: String(pause() / 1000), onchange: (/** @type {any} */ event) => { localStorage.setItem('refresh', event.target.value); void at.refresh(); } },
         [['5', 'every 5 s'], ['30', 'every 30 s'], ['0', 'by hand']].map(([value, text]) => h('option', { value }, text)))),

@@ -126,18 +126,21 @@ const propertyNames = /** @type {import('./arguments.js').Known[]} */ ([
   ['type', 'text', ''], ['user_id', 'text', 'has to be your own name'], ['app_id', 'text', ''],
 ]);
 
-/** Publishes a message. @param {Place} at @param {string} vhost @param {string} exchange @param {string} [key] */
-export const publish = (at, vhost, exchange, key) => ask({
-  title: exchange ? `Publish to ${visible(exchange)}` : `Publish to the queue ${visible(key ?? '')}`, verb: 'Publish',
+/** Publishes a message. @param {Place} at @param {string} vhost @param {{queue?: string, exchange?: string, key?: string}} to a queue, or an exchange */
+export const publish = (at, vhost, { queue, exchange = '', key = '' }) => ask({
+  title: `Publish to ${queue ? `the queue ${visible(queue)}` : visible(exchange) || 'the default exchange'}`, vhost, verb: 'Publish',
   fields: [
-    { name: 'routing_key', label: 'Routing key', value: key ?? '' },
+    ...(queue ? [] : [{ name: 'routing_key', label: 'Routing key', value: key }]),
     { name: 'payload', label: 'Body', kind: 'long' },
     { name: 'file', label: 'or a file', kind: 'file' },
     { name: 'persistent', label: 'Persistent', kind: 'check', value: true, hint: 'It is there after a restart, if its queue is durable.' },
     { name: 'headers', label: 'Headers', kind: 'arguments' },
     { name: 'properties', label: 'Properties', kind: 'arguments', known: propertyNames },
   ],
-  run: async ({ routing_key, payload, file, persistent, headers, properties }) => {
+  run: async ({ routing_key = queue, payload, file, persistent, headers, properties }) => {
+    const unknown = Object.keys(properties).find((name) => !propertyNames.some(([known]) => known === name)); // the API would drop it
+    if (unknown) throw new RangeError(`${unknown} is no property; there are ${propertyNames.map(([name]) => name).join(', ')}. Other names go into the headers.`);
+    if (file && payload) throw new RangeError('There is a body and a file: the message can have only one of them.');
     const body = file ? { payload: await base64(file), payload_encoding: 'base64' } : { payload, payload_encoding: 'string' };
     const answer = await send('POST', `${path('exchanges', vhost, exchangePath(exchange))}/publish`, { ...body, routing_key, properties: { delivery_mode: persistent ? 2 : 1, ...properties, headers } });
     if (answer.routed) note('The message is published, and is in a queue.');

@@ -39,11 +39,11 @@ const messagesOf = (q) => `${path('queues', q.vhost, q.name)}/messages`;
 /** What is shown of a queue's messages: a search, what it has found, and what died. @param {Place} place @param {Json} q */
 export function messages(place, q) {
   const search = /** @type {Search | undefined} */ (place.state.search);
-  const match = place.query.get('match') ?? '';
+  const match = place.query.get('match')?.trim() ?? '';
   if (match !== (search?.match ?? '')) queueMicrotask(() => begin(place, q, match));
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();
-    const wanted = event.target.elements.match.value.trim();
+    const wanted = typed();
     place.state.search?.running?.abort();
     delete place.state.search;
     if (wanted !== match) place.set({ match: wanted || null });
@@ -51,15 +51,38 @@ export function messages(place, q) {
   };
   return [
     h('form', { class: 'try', onsubmit: submit },
-      h('input', { name: 'match', class: 'wide', type: 'search', 'aria-label': 'Conditions', placeholder: 'All, or: body ~ "teapot" and age > 1h', value: match, spellcheck: 'false', list: 'conditions' }),
+      h('input', { id: 'match', class: 'wide', type: 'search', 'aria-label': 'Conditions', placeholder: 'All, or: body ~ "teapot" and age > 1h', value: match, spellcheck: 'false', list: 'conditions' }),
       h('datalist', { id: 'conditions' }, conditions.map(([text, hint]) => h('option', { value: text }, hint))),
       h('button', { class: 'main' }, 'Look'),
-      button('Why did they die?', () => gather(place, q, match)),
+      button('Why did they die?', () => gather(place, q, typed())),
       q.type !== 'stream' && button('Take out …', () => take(place, q)),
       button('From a file …', () => bringBack(place, q)),
       h('small', null, 'Looking takes nothing: consumers do not notice, and the order stays.')),
     search && results(place, q, search),
   ];
+}
+
+/** The conditions in the field. */
+const typed = () => /** @type {HTMLInputElement} */ (document.getElementById('match')).value.trim();
+
+/** Selects the messages that match, unless the field shows other conditions by now. @param {string} match of what was found */
+function matching(match) {
+  if (typed() !== match.replace(/[\r\n]/g, '')) throw new RangeError('The conditions have changed since the search. Press Look first.'); // a field holds no line breaks
+  return { match };
+}
+
+/** Selects the messages that are chosen, if they are still there. @param {Json} q @param {Search} search */
+async function chosenOf(q, { found, chosen }) {
+  for (const m of found.filter(({ id }) => chosen.has(id))) {
+    if (!await isThere(q, m)) throw new RangeError('A chosen message is not in the queue any more. Press Look, and choose again.');
+  }
+  return { messages: [...chosen] };
+}
+
+/** Whether a message that was found is still there. Its id does not tell: a new queue of the same name may use it again. @param {Json} q @param {Json} m */
+async function isThere(q, m) {
+  const mark = (/** @type {Json} */ o = {}) => JSON.stringify([o.id, o.came, o.exchange, o.routing_key, o.properties, o.payload, o.payload_bytes]);
+  return mark((await get(messagesOf(q), { from: m.id, count: 1, truncate: glimpseSize })).messages[0]) === mark(m);
 }
 
 /** What can be asked for. @type {[string, string][]} */
@@ -89,19 +112,19 @@ function alive(looked, deaths) {
 }
 
 /** Moves those that are chosen, or all. @param {Place} place @param {Json} q @param {Search} search */
-const mover = (place, q, { match, chosen }) => (chosen.size > 0
-  ? button(`Move ${chosen.size} chosen …`, () => move(place, q, { messages: [...chosen] }))
-  : button(match ? 'Move all that match …' : 'Move all …', () => move(place, q, { match })));
+const mover = (place, q, search) => (search.chosen.size > 0
+  ? button(`Move ${search.chosen.size} chosen …`, async () => move(place, q, await chosenOf(q, search)))
+  : button(search.match ? 'Move all that match …' : 'Move all …', () => move(place, q, matching(search.match))));
 
 /** Deletes those that are chosen, or all. @param {Place} place @param {Json} q @param {Search} search */
-const discarder = (place, q, { match, chosen }) => (chosen.size > 0
-  ? button(`Delete ${chosen.size} chosen …`, () => discard(place, q, { messages: [...chosen] }), 'danger')
-  : button(match ? 'Delete all that match …' : 'Delete all …', () => discard(place, q, { match }), 'danger'));
+const discarder = (place, q, search) => (search.chosen.size > 0
+  ? button(`Delete ${search.chosen.size} chosen …`, async () => discard(place, q, await chosenOf(q, search)), 'danger')
+  : button(search.match ? 'Delete all that match …' : 'Delete all …', () => discard(place, q, matching(search.match)), 'danger'));
 
 /** Saves those that are chosen, or all. @param {Json} q @param {Search} search */
-const saver = (q, { match, chosen }) => (chosen.size > 0
-  ? button(`Save ${chosen.size} chosen`, () => saveMessages(q, { messages: [...chosen] }))
-  : button(match ? 'Save all that match' : 'Save all', () => saveMessages(q, { match })));
+const saver = (q, search) => (search.chosen.size > 0
+  ? button(`Save ${search.chosen.size} chosen`, async () => saveMessages(q, await chosenOf(q, search)))
+  : button(search.match ? 'Save all that match' : 'Save all', () => saveMessages(q, matching(search.match))));
 
 /** @param {Place} place @param {Search} search @param {Json} m */
 const choice = (place, { chosen }, m) => h('input', { type: 'checkbox', 'aria-label': 'Choose this message', checked: chosen.has(m.id), disabled: m.state !== 'ready',
@@ -130,12 +153,14 @@ function state(m) {
 
 /** Shows a message whole. One that was taken out of the queue has no id, and is here as a whole. @param {Place} place @param {Json} q @param {Json} m */
 async function open(place, q, m) {
-  const [whole = m] = m.id ? (await get(messagesOf(q), { from: m.id, count: 1 })).messages : [];
+  const [whole] = m.id && await isThere(q, m) ? (await get(messagesOf(q), { from: m.id, count: 1 })).messages : [];
+  if (place.isLeft()) return;
+  const there = whole && whole.id === m.id;
   const instead = (/** @type {typeof move} */ ask) => () => {
     closeDialogs();
     return ask(place, q, { messages: [m.id] });
   };
-  await show(whole.id === m.id ? whole : m, m.state === 'ready' && q.type !== 'stream' && [button('Move it …', instead(move), 'main'), button('Delete it …', instead(discard), 'danger')]);
+  await show(there ? whole : m, there && whole.state === 'ready' && q.type !== 'stream' && [button('Move it …', instead(move), 'main'), button('Delete it …', instead(discard), 'danger')]);
 }
 
 /** @param {Place} place @param {Json} q @param {string} match */
@@ -163,6 +188,7 @@ async function gather(place, q, match) {
   const search = { match, found: [], looked: 0, next: undefined, running: null, problem: '', chosen: new Set(), deaths };
   place.state.search?.running?.abort();
   place.state.search = search;
+  if (match !== (place.query.get('match') ?? '')) place.set({ match: match || null });
   await readOn(place, search, `${path('queues', q.vhost, q.name)}/deaths`, () => ({ match }), ({ deaths: list }) => {
     for (const d of list) {
       const key = JSON.stringify([d.died_in, d.reason]);
@@ -212,13 +238,14 @@ function deathTable(place, q, deaths, match) {
     delete place.state.search;
     place.set({ match: conditionOf(d, match) });
   };
+  const group = (/** @type {Json} */ d) => ({ match: conditionOf(d, matching(match).match) });
   return plainTable('Deaths', [
     { head: 'Died in', show: (d) => link(['queues', q.vhost, d.died_in]) },
     { head: 'Because', show: (d) => reasons[d.reason] ?? d.reason },
     { head: 'Messages', number: true, show: (d) => count(d.count) },
     { head: 'First', show: (d) => time(d.first) }, { head: 'Last', show: (d) => time(d.last) },
-    { head: '', show: (d) => [button('Look at them', () => look(d)), button('Send them home …', () => move(place, q, { match: conditionOf(d, match) })),
-      button('Delete …', () => discard(place, q, { match: conditionOf(d, match) }), 'danger')] },
+    { head: '', show: (d) => [button('Look at them', () => look(d)), button('Send them home …', () => move(place, q, group(d))),
+      button('Delete …', () => discard(place, q, group(d)), 'danger')] },
   ], list);
 }
 
@@ -228,14 +255,22 @@ const reasons = {
 };
 
 /** @param {Place} place @param {Json} q */
-const take = (place, q) => ask({
-  title: `Take messages out of ${visible(q.name)}`, vhost: q.vhost, verb: 'Take them out', loses: true, text: h('p', null, 'They are shown here.'),
+function take(place, q) {
+  if (typed() || place.state.search?.match || place.state.search?.chosen.size > 0) {
+    throw new RangeError('This takes the first messages of the queue, not those that are searched for or chosen. Use Move or Delete, or press Look without conditions first.');
+  }
+  return takeFirst(place, q);
+}
+
+/** @param {Place} place @param {Json} q */
+const takeFirst = (place, q) => ask({
+  title: `Take messages out of ${visible(q.name)}`, vhost: q.vhost, verb: 'Take them out', loses: true, text: h('p', null, 'The first messages of the queue are taken, and shown here.'),
   fields: [
-    { name: 'count', label: 'How many', kind: 'number', value: 1 },
+    { name: 'count', label: 'How many', kind: 'number', value: 1, least: 1, required: true },
     { name: 'ackmode', label: 'And then', kind: 'choice', choices: [['ack_requeue_false', 'They are gone'], ['reject_requeue_false', 'They are rejected: dead letters, if the queue has a place for these'], ['reject_requeue_true', 'They go back, as delivered before']] },
   ],
   run: async (values) => {
     const found = await send('POST', `${path('queues', q.vhost, q.name)}/get`, { ...values, encoding: 'auto' });
-    place.state.search = { match: place.query.get('match') ?? '', found, looked: found.length, next: undefined, running: null, problem: '', chosen: new Set(), deaths: null };
+    place.state.search = { match: '', found, looked: found.length, next: undefined, running: null, problem: '', chosen: new Set(), deaths: null };
   },
 }).then(place.refresh);

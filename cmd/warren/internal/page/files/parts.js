@@ -1,6 +1,6 @@
 // What several pages show in the same way.
 
-import { explain, note } from './dialog.js';
+import { explain, isRepeated, note } from './dialog.js';
 import { value } from './format.js';
 import { h } from './tree.js';
 
@@ -38,7 +38,8 @@ export const tag = (text, title, kind) => h('span', { class: `tag ${kind ?? ''}`
 export const stateOf = (state) => (state === 'running' || !state ? h('span', { class: 'quiet' }, state ?? '') : tag(state, undefined, state === 'idle' ? '' : 'warn'));
 
 /** A button that does something, or says why it could not. @param {Child} text @param {() => unknown} run @param {string} [kind] */
-export const button = (text, run, kind) => h('button', { type: 'button', class: kind, onclick: async () => {
+export const button = (text, run, kind) => h('button', { type: 'button', class: kind, onclick: async (/** @type {MouseEvent} */ event) => {
+  if (isRepeated(event)) return;
   try {
     await run();
   } catch (error) {

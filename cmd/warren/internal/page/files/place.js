@@ -23,6 +23,7 @@ import { h } from './tree.js';
  * @property {(changes: Record<string, string | null>) => void} set changes the query, and looks again
  * @property {() => Promise<void>} refresh looks again
  * @property {() => void} redraw shows the same data again
+ * @property {() => boolean} isLeft whether another object or list is shown by now
  *
  * @typedef {object} Page
  * @property {string} title

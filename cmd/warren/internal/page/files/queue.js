@@ -31,8 +31,8 @@ export const queue = {
   },
   view: ({ q, bindings, jobs }, at) => [
     heading(q.type === 'stream' ? 'Stream' : 'Queue', visible(q.name), [tag(q.type), features(q), stateOf(q.state)], [
-      button('Publish', () => publish(at, q.vhost, '', q.name), 'main'),
-      q.type !== 'stream' && button('Purge', () => purge(at, q), 'danger'), button('Delete', () => remove(q), 'danger')]),
+      button('Publish', () => publish(at, q.vhost, { queue: q.name }), 'main'),
+      q.type !== 'stream' && button('Purge', () => purge(at, q), 'danger'), button('Delete', () => remove(at, q), 'danger')]),
     h('div', { class: 'charts' }, lengthChart(q), rateChart(q.message_stats)),
     rangeChoice(at),
     facts(about(q, at)),
@@ -66,8 +66,8 @@ async function purge(at, q) {
   const { messages_ready: ready, messages_unacknowledged: held } = await newest(q);
   const many = ready === undefined ? 'all messages' : counted(ready, 'message');
   await ask({
-    title: `Purge ${visible(q.name)}?`, vhost: q.vhost, verb: `Drop ${many}`, loses: true,
-    text: h('p', null, ready === undefined ? `${uncounted}All` : many, ` that ${ready === 1 ? 'is' : 'are'} ready will be lost. `,
+    title: `Purge ${visible(q.name)}?`, vhost: q.vhost, from: at, verb: `Drop ${many}`, loses: true,
+    text: h('p', null, ready === undefined ? `${uncounted}All` : many, ` that ${ready === 1 ? 'is' : 'are'} ready will be lost, and those that come until you confirm. `,
       held > 0 && `${counted(held, 'that a consumer holds stays', 'that consumers hold stay')}.`),
     run: () => send('DELETE', `${path('queues', q.vhost, q.name)}/contents`),
   });
@@ -75,13 +75,13 @@ async function purge(at, q) {
   await at.refresh();
 }
 
-/** @param {Json} q */
-async function remove(q) {
+/** @param {Place} at @param {Json} q */
+async function remove(at, q) {
   const { messages, consumers } = await newest(q);
   const [verb, loss] = messages === undefined ? ['Delete it with all its messages', `${uncounted}All of them will be lost. `]
     : messages > 0 ? [`Delete it with ${counted(messages, 'message')}`, `${counted(messages, 'message')} will be lost. `] : ['Delete it', 'It is empty. '];
   await ask({
-    title: `Delete ${visible(q.name)}?`, vhost: q.vhost, verb, loses: true,
+    title: `Delete ${visible(q.name)}?`, vhost: q.vhost, from: at, verb, loses: true,
     text: h('p', null, loss, consumers > 0 && `${counted(consumers, 'consumer')} will be cancelled. `, 'Its bindings go with it.'),
     fields: [{ name: 'empty', label: 'Only if it is empty', kind: 'check' }, { name: 'unused', label: 'Only if nobody consumes from it', kind: 'check' }],
     run: async ({ empty, unused }) => {

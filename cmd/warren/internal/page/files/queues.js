@@ -90,15 +90,22 @@ const queueArguments = [
   ['x-stream-max-segment-size-bytes', 'number', 'streams: how much is dropped at a time'],
 ];
 
+/** Refuses arguments that are named as in a policy: the broker would keep them, without effect. @param {Json} args */
+function prefixed(args) {
+  const meant = queueArguments.find(([name]) => name.slice('x-'.length) in args);
+  if (meant) throw new RangeError(`An argument of a queue has no effect without its x-: write ${meant[0]}.`);
+  return args;
+}
+
 /** Adds a stream in partitions. @param {Place} at */
 const addParts = (at) => ask({
   title: 'Add a super stream', verb: 'Add it', text: h('p', null, 'One stream for each partition, and an exchange before them: messages are spread by their routing keys.'),
   fields: [
-    { name: 'vhost', label: 'Virtual host', value: at.vhost || '/', required: true }, { name: 'name', label: 'Name', required: true },
-    { name: 'partitions', label: 'Partitions', kind: 'number', value: 3 }, { name: 'keys', label: 'or their routing keys', hint: 'With commas between them.' },
+    { name: 'vhost', label: 'Virtual host', value: at.vhost || '/', required: true }, { name: 'name', label: 'Name', kind: 'name', required: true },
+    { name: 'partitions', label: 'Partitions', kind: 'number', value: 3, least: 1 }, { name: 'keys', label: 'or their routing keys', hint: 'With commas between them.' },
     { name: 'more', label: 'Arguments', kind: 'arguments', known: queueArguments.filter(([name]) => /max-age|max-length-bytes|segment/.test(name)) },
   ],
-  run: ({ vhost, name, partitions, keys, more }) => send('PUT', path('stream', 'super-streams', vhost, name), { ...(keys ? { 'binding-keys': keys } : { partitions }), arguments: more }),
+  run: ({ vhost, name, partitions, keys, more }) => send('PUT', path('stream', 'super-streams', vhost, name), { ...(keys.trim() ? { 'binding-keys': keys } : { partitions }), arguments: prefixed(more) }),
 }).then(at.refresh);
 
 /** @param {Place} at @param {string} [type] */
@@ -108,7 +115,7 @@ function add(at, type) {
     title: type === 'stream' ? 'Add a stream' : 'Add a queue', verb: 'Add it',
     fields: [
       { name: 'vhost', label: 'Virtual host', value: at.vhost || '/', required: true },
-      { name: 'name', label: 'Name', required: true },
+      { name: 'name', label: 'Name', kind: 'name', required: true },
       { name: 'type', label: 'Type', kind: 'choice', value: type ?? '', choices: [['', 'Default of the virtual host'], ['classic', 'Classic'], ['quorum', 'Quorum: on several nodes'], ['stream', 'Stream: read many times']] },
       { name: 'durable', label: 'Durable', kind: 'check', value: true, hint: 'It is there after a restart.' },
       { name: 'auto_delete', label: 'Delete when its last consumer has gone', kind: 'check' },
@@ -116,7 +123,7 @@ function add(at, type) {
     ],
     run: ({ vhost, name, type, durable, auto_delete, more }) => {
       made = [vhost, name];
-      return send('PUT', path('queues', vhost, name), { durable, auto_delete, arguments: type ? { 'x-queue-type': type, ...more } : more });
+      return send('PUT', path('queues', vhost, name), { durable, auto_delete, arguments: { ...(type && { 'x-queue-type': type }), ...prefixed(more) } });
     },
   }).then(() => go('queues', ...made));
 }
