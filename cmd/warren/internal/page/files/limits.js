@@ -33,11 +33,13 @@ export const limits = {
 /** @param {Place} at @param {string} title @param {'vhost' | 'user'} kind @param {Json[]} list @param {string[]} names */
 function part(at, title, kind, list, names) {
   const rows = list.flatMap((o) => Object.entries(o.value).map(([limit, n]) => ({ of: o[kind], limit, n })));
+  /** @type {import('./dialog.js').Field[]} */
+  const which = [{ name: 'of', label: kind === 'user' ? 'User' : 'Virtual host', value: kind === 'vhost' ? at.vhost || '/' : '', required: true }, { name: 'limit', label: 'Limit', kind: 'choice', choices: names }];
   const set = (/** @type {Json} */ row = {}) => ask({
-    title, verb: 'Set it',
-    fields: [{ name: 'of', label: kind === 'user' ? 'User' : 'Virtual host', value: row.of ?? (kind === 'vhost' ? '/' : ''), required: true }, { name: 'limit', label: 'Limit', kind: 'choice', choices: names, value: row.limit },
+    title: row.limit ? `Change ${row.limit} of ${visible(row.of)}` : title, verb: 'Set it',
+    fields: [...(row.limit ? [] : which),
       { name: 'value', label: 'Value', kind: 'number', value: row.n, required: true, hint: '-1 is no limit. Rates are by the second, sizes in bytes.' }],
-    run: ({ of, limit, value }) => send('PUT', path(`${kind}-limits`, of, limit), { value }),
+    run: ({ of = row.of, limit = row.limit, value }) => send('PUT', path(`${kind}-limits`, of, limit), { value }),
   }).then(at.refresh);
   const remove = (/** @type {Json} */ row) => ask({ title: `Take ${row.limit} of ${visible(row.of)} away?`, verb: 'Take it away', loses: true, run: () => send('DELETE', path(`${kind}-limits`, row.of, row.limit)) }).then(at.refresh);
   return section(title, rows.length === 0 ? h('p', { class: 'empty' }, 'There are none.') : plainTable(title, [

@@ -48,16 +48,17 @@ const known = [
 
 /** @param {Place} at @param {string} kind @param {Json} [p] */
 const edit = (at, kind, p) => ask({
-  title: p ? `Change ${visible(p.name)}` : 'Add a policy', verb: p ? 'Change it' : 'Add it',
+  title: p ? `Change ${visible(p.name)}` : 'Add a policy', vhost: p?.vhost, verb: p ? 'Change it' : 'Add it',
   fields: [
-    ...(p ? [] : [{ name: 'vhost', label: 'Virtual host', value: at.vhost || '/', required: true }, { name: 'name', label: 'Name', required: true }]),
-    { name: 'pattern', label: 'Names that match', value: p?.pattern ?? '', required: true, hint: 'A regular expression: ^orders\\. is what begins with orders.' },
+    ...(p ? [] : [{ name: 'vhost', label: 'Virtual host', value: at.vhost || '/', required: true }, { name: 'name', label: 'Name', kind: /** @type {const} */ ('name'), required: true }]),
+    { name: 'pattern', label: 'Names that match', value: p?.pattern ?? '', required: p?.pattern !== '', hint: 'A regular expression: ^orders\\. is what begins with orders.' },
     { name: 'apply-to', label: 'Of', kind: 'choice', value: p?.['apply-to'] ?? 'all', choices: ['all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'] },
     { name: 'definition', label: 'Definition', kind: 'arguments', value: p?.definition, known }, { name: 'priority', label: 'Priority', kind: 'number', value: p?.priority ?? 0, hint: 'Of several that match, the highest holds.' },
   ],
-  run: async ({ vhost, name, ...policy }) => {
+  run: async ({ vhost, name, ...policy }, edited) => {
     const own = path(kind, p?.vhost ?? vhost, p?.name ?? name);
-    await (p ? get(own) : mustBeNew(own)); // one that was deleted meanwhile does not come back
+    if (p) return send('PUT', own, { ...await get(own), ...edited }); // what was changed or deleted meanwhile does not come back
+    await mustBeNew(own);
     return send('PUT', own, policy);
   },
 }).then(at.refresh);
@@ -67,6 +68,6 @@ async function remove(at, kind, p) {
   const field = kind === 'policies' ? 'policy' : 'operator_policy';
   const total = async (/** @type {Json} */ which) => (await get(path('queues', p.vhost), { page: 1, page_size: 1, columns: 'name', ...which })).total_count;
   const [affected, all] = await Promise.all([total({ [field]: p.name }), total({})]);
-  await ask({ title: `Delete the policy ${visible(p.name)}?`, verb: 'Delete it', loses: true, text: h('p', null, `It is in force for ${count(affected)} of ${counted(all, 'queue')} in ${visible(p.vhost)}.`), run: () => send('DELETE', path(kind, p.vhost, p.name)) });
+  await ask({ title: `Delete the policy ${visible(p.name)}?`, from: at, verb: 'Delete it', loses: true, text: h('p', null, `It is in force for ${count(affected)} of ${counted(all, 'queue')} in ${visible(p.vhost)}.`), run: () => send('DELETE', path(kind, p.vhost, p.name)) });
   await at.refresh();
 }

@@ -1,6 +1,6 @@
 // Users, their tags, and what they may do where.
 
-import { get, mustBeNew, path, send } from './api.js';
+import { get, mustBeNew, path, Refusal, send } from './api.js';
 import { ask } from './dialog.js';
 import { counted, visible } from './format.js';
 import { go, link } from './place.js';
@@ -39,13 +39,13 @@ const secrets = (u) => [
 
 /** @param {string} name @param {Json} values @param {Json} [u] */
 const put = (name, { password, tags }, u) => send('PUT', path('users', name), {
-  tags, ...(password ? { password } : u?.password_hash ? { password_hash: u.password_hash, hashing_algorithm: u.hashing_algorithm } : { password_hash: '' }),
+  tags: tags?.split(/[\s,]+/).filter(Boolean) ?? u?.tags, ...(password ? { password } : u?.password_hash ? { password_hash: u.password_hash, hashing_algorithm: u.hashing_algorithm } : { password_hash: '' }),
 });
 
 function add() {
   let made = '';
   return ask({
-    title: 'Add a user', verb: 'Add them', fields: [{ name: 'name', label: 'Name', required: true }, ...secrets()],
+    title: 'Add a user', verb: 'Add them', fields: [{ name: 'name', label: 'Name', kind: 'name', required: true }, ...secrets()],
     run: (values) => mustBeNew(path('users', values.name)).then(() => put(made = values.name, values)),
   }).then(() => go('users', made));
 }
@@ -60,7 +60,7 @@ export const user = {
     return { u, permissions, topics };
   },
   view: ({ u, permissions, topics }, at) => [
-    heading('User', visible(u.name), u.tags.map((/** @type {string} */ t) => tag(visible(t))), [button('Change', () => change(at, u)), button('Delete', () => remove(u), 'danger')]),
+    heading('User', visible(u.name), u.tags.map((/** @type {string} */ t) => tag(visible(t))), [button('Change', () => change(at, u)), button('Delete', () => remove(at, u), 'danger')]),
     facts([['Password', u.password_hash ? 'yes' : 'none'], ['Limits', pairs(u.limits)]]),
     permissionTables(at, permissions, topics, { user: u.name }),
   ],
@@ -76,35 +76,54 @@ export const permissionTables = (at, permissions, topics, known) => [
   permissions.length === 0 && h('p', { class: 'problem' }, known.user === undefined ? 'Nobody may use it.' : 'They cannot use any virtual host.'), button('Allow', () => permit(at, known))),
   section('Topic permissions', topics.length === 0 && h('p', { class: 'empty' }, 'There are none: all routing keys may be used.'),
     topics.length > 0 && plainTable('Topic permissions', [...ends(known), { head: 'Exchange', show: (p) => visible(p.exchange) }, ...['write', 'read'].map((what) => ({ head: what, show: (/** @type {Json} */ p) => h('code', null, visible(p[what])) })),
-      { head: '', show: (p) => button('Take away', () => forbid(at, p, 'topic-permissions')) }], topics), button('Narrow the routing keys', () => narrow(at, known))),
+      { head: '', show: (p) => [button('Change', () => narrow(at, known, p)), button('Take away', () => forbid(at, p, 'topic-permissions'))] }], topics), button('Narrow the routing keys', () => narrow(at, known))),
 ];
 
 /** @param {{user?: string}} known @returns {import('./table.js').Column[]} */
 const ends = (known) => [known.user === undefined ? { head: 'User', show: (p) => link(['users', p.user]) } : { head: 'Virtual host', show: (p) => link(['vhosts', p.vhost]) }];
 
-/** @param {{user?: string, vhost?: string}} known @param {Json} [p] @returns {Field[]} */
-const whose = (known, p) => [known.user === undefined ? { name: 'user', label: 'User', value: p?.user, required: true } : { name: 'vhost', label: 'Virtual host', value: p?.vhost ?? '/', required: true }];
+/** @param {Place} at @param {{user?: string, vhost?: string}} known @returns {Field} */
+const whose = (at, known) => (known.user === undefined ? { name: 'user', label: 'User', required: true } : { name: 'vhost', label: 'Virtual host', value: at.vhost || '/', required: true });
 
 /** @param {Place} at @param {{user?: string, vhost?: string}} known @param {Json} [p] */
 const permit = (at, known, p) => ask({
-  title: 'Permissions', verb: 'Allow', text: h('p', null, 'Regular expressions for the names of queues and exchanges: .* is all of them, nothing is none.'),
-  fields: [...whose(known, p), { name: 'configure', label: 'Configure: declare and delete', value: p?.configure ?? '.*' }, { name: 'write', label: 'Write: publish, bind queues', value: p?.write ?? '.*' },
+  title: p ? `Permissions of ${visible(p.user)}` : 'Permissions', vhost: p?.vhost, verb: 'Allow', text: h('p', null, 'Regular expressions for the names of queues and exchanges: .* is all of them, nothing is none.'),
+  fields: [...(p ? [] : [whose(at, known)]), { name: 'configure', label: 'Configure: declare and delete', value: p?.configure ?? '.*' }, { name: 'write', label: 'Write: publish, bind queues', value: p?.write ?? '.*' },
     { name: 'read', label: 'Read: consume, purge, bind exchanges', value: p?.read ?? '.*' }],
-  run: ({ configure, write, read, ...values }) => {
-    const { user = '', vhost = '' } = { ...known, ...values };
-    return send('PUT', path('permissions', vhost, user), { configure, write, read });
-  },
+  run: (values, edited) => (p ? regrant('permissions', p, edited) : grant('permissions', { ...known, ...values })),
 }).then(at.refresh);
 
-/** @param {Place} at @param {{user?: string, vhost?: string}} known */
-const narrow = (at, known) => ask({
-  title: 'Topic permissions', verb: 'Narrow them', text: h('p', null, 'Regular expressions for the routing keys that may be used with a topic exchange.'),
-  fields: [...whose(known), { name: 'exchange', label: 'Exchange', value: 'amq.topic', required: true }, { name: 'write', label: 'Publish with', value: '.*' }, { name: 'read', label: 'Bind with', value: '.*' }],
-  run: ({ exchange, write, read, ...values }) => {
-    const { user = '', vhost = '' } = { ...known, ...values };
-    return send('PUT', path('topic-permissions', vhost, user), { exchange, write, read });
-  },
+/** @param {Place} at @param {{user?: string, vhost?: string}} known @param {Json} [p] */
+const narrow = (at, known, p) => ask({
+  title: p ? `Topic permissions of ${visible(p.user)} for ${visible(p.exchange)}` : 'Topic permissions', vhost: p?.vhost, verb: 'Narrow them',
+  text: h('p', null, 'Regular expressions for the routing keys that may be used with a topic exchange.'),
+  fields: [...(p ? [] : [whose(at, known), { name: 'exchange', label: 'Exchange', kind: /** @type {const} */ ('name'), value: 'amq.topic', required: true }]),
+    { name: 'write', label: 'Publish with', value: p?.write ?? '.*' }, { name: 'read', label: 'Bind with', value: p?.read ?? '.*' }],
+  run: (values, edited) => (p ? regrant('topic-permissions', p, edited) : grant('topic-permissions', { ...known, ...values })),
 }).then(at.refresh);
+
+/** Adds permissions. The form begins with .*, so it must not replace narrower ones. @param {string} kind @param {Json} p */
+async function grant(kind, p) {
+  if (await granted(kind, p)) throw new RangeError('Such permissions are there already. Cancel, and change them.');
+  return send('PUT', path(kind, p.vhost, p.user), p);
+}
+
+/** Changes permissions. What was taken away meanwhile does not come back. @param {string} kind @param {Json} p @param {Json} edited */
+async function regrant(kind, p, edited) {
+  const now = await granted(kind, p);
+  if (!now) throw new RangeError('These permissions are not there any more.');
+  return send('PUT', path(kind, p.vhost, p.user), { ...now, ...edited });
+}
+
+/** The permissions that a user has now in a vhost, or for an exchange of it. @param {string} kind @param {Json} p @returns {Promise<Json | undefined>} */
+async function granted(kind, { vhost, user, exchange }) {
+  try {
+    return [await get(path(kind, vhost, user))].flat().find((p) => p.exchange === exchange);
+  } catch (error) {
+    if (error instanceof Refusal && error.status === 404) return undefined;
+    throw error;
+  }
+}
 
 /** @param {Place} at @param {Json} p @param {string} kind */
 const forbid = (at, p, kind) => ask({
@@ -113,16 +132,16 @@ const forbid = (at, p, kind) => ask({
   run: () => send('DELETE', kind === 'permissions' ? path(kind, p.vhost, p.user) : `${path(kind, p.vhost, p.user, p.exchange)}/`), // the slash keeps an empty name a name
 }).then(at.refresh);
 
-/** The API takes only a whole user, so the password that stays is read anew: it may have been changed since it was shown. @param {Place} at @param {Json} u */
+/** The API takes only a whole user, so what is not edited is read anew: it may have been changed since it was shown. @param {Place} at @param {Json} u */
 const change = (at, u) => ask({
-  title: `Change ${visible(u.name)}`, verb: 'Change', fields: secrets(u), run: async (values) => put(u.name, values, await get(path('users', u.name))),
+  title: `Change ${visible(u.name)}`, verb: 'Change', fields: secrets(u), run: async (_, edited) => put(u.name, edited, await get(path('users', u.name))),
 }).then(at.refresh);
 
-/** @param {Json} u */
-async function remove(u) {
+/** @param {Place} at @param {Json} u */
+async function remove(at, u) {
   const connections = await get(path('connections', 'username', u.name), { columns: 'name' });
   await ask({
-    title: `Delete the user ${visible(u.name)}?`, verb: 'Delete them', loses: true,
+    title: `Delete the user ${visible(u.name)}?`, from: at, verb: 'Delete them', loses: true,
     text: h('p', null, connections.length > 0 ? `${counted(connections.length, 'connection')} of theirs will be closed.` : 'They are not connected.', ' Their queues stay.'),
     run: () => send('DELETE', path('users', u.name)),
   });

@@ -52,7 +52,7 @@ const fields = (v) => [
 function add() {
   let made = '';
   return ask({
-    title: 'Add a virtual host', verb: 'Add it', fields: [{ name: 'name', label: 'Name', required: true }, ...fields(), {
+    title: 'Add a virtual host', verb: 'Add it', fields: [{ name: 'name', label: 'Name', kind: 'name', required: true }, ...fields(), {
       name: 'encrypted', label: 'Encrypted', kind: 'choice', choices: [unset, 'yes', 'no'],
       hint: 'This cannot be changed later. The broker needs a master key.',
     }],
@@ -74,11 +74,11 @@ export const vhost = {
   },
   view: ({ v, permissions, topics, key }, at) => [
     heading('Virtual host', visible(v.name), [(v.tags ?? []).map((/** @type {string} */ t) => tag(visible(t))), sealed(v), v.tracing && tag('traced', 'All messages are copied to amq.rabbitmq.trace', 'warn'), v.protected_from_deletion && tag('protected', 'It cannot be deleted')], [
-      button('Change', () => ask({ title: `Change ${visible(v.name)}`, verb: 'Change', fields: fields(v), run: (values) => change(v, values) }).then(at.refresh)),
+      button('Change', () => ask({ title: `Change ${visible(v.name)}`, verb: 'Change', fields: fields(v), run: (_, edited) => change(v, edited) }).then(at.refresh)),
       button(v.protected_from_deletion ? 'Let it be deleted again' : 'Protect from deletion', () => send(v.protected_from_deletion ? 'DELETE' : 'POST', `${path('vhosts', v.name)}/deletion/protection`).then(at.refresh)),
       button(v.tracing ? 'Stop tracing' : 'Trace', () => trace(v).then(at.refresh)),
       key && button('Renew the key', () => renewKey(v).then(at.refresh)),
-      button('Delete', () => remove(v), 'danger')]),
+      button('Delete', () => remove(at, v), 'danger')]),
     h('div', { class: 'charts' }, lengthChart(v), rateChart(v.message_stats)),
     rangeChoice(at),
     facts([['Description', visible(v.description ?? '')], ['Messages', count(v.messages)], ['Queues that name no type are', v.default_queue_type], ['Keys', key && keys(key)], ['How messages flow', link(['flow', v.name], 'see the graph')]]),
@@ -114,14 +114,14 @@ async function trace(v) {
   });
 }
 
-/** @param {Json} v */
-async function remove(v) {
+/** @param {Place} at @param {Json} v */
+async function remove(at, v) {
   /** @type {Json[]} */
   const queues = await get(path('queues', v.name), { columns: 'name,messages' });
   const silent = queues.filter(({ messages }) => messages === undefined).length;
   const many = `${silent > 0 ? 'at least ' : ''}${counted(queues.reduce((sum, { messages = 0 }) => sum + messages, 0), 'message')}`;
   await ask({
-    title: `Delete the virtual host ${visible(v.name)}?`, verb: `Delete it with ${many}`, loses: true,
+    title: `Delete the virtual host ${visible(v.name)}?`, from: at, verb: `Delete it with ${many}`, loses: true,
     text: h('p', null, `${counted(queues.length, 'queue')} with ${many} will be lost, and all exchanges, bindings, policies and permissions in it. Its clients are disconnected.`,
       silent > 0 && ` The messages of ${counted(silent, 'queue that does', 'queues that do')} not answer cannot be counted.`),
     fields: [{ name: 'name', label: 'To go on, type its name', required: true }],
