@@ -38,7 +38,7 @@ func (c *call) aim(home *client, timeout time.Duration) *client {
 		if err == nil {
 			return far
 		}
-		if member.Name == "" && here != "" && home.resolve(wanted) == here {
+		if member.Name == "" && home.isAlias(wanted, here) {
 			c.options.node = here
 			return home
 		}
@@ -124,12 +124,18 @@ func (cl *client) member(wanted string) nodeOf {
 	return nodeOf{}
 }
 
-// resolve returns the real name of the node that the API resolves a name to, or "" if there is none.
+// resolve returns the real name of the node that the API resolves a name to, or "" if there is none. A name without a host means localhost.
 func (cl *client) resolve(wanted string) string {
+	if !strings.Contains(wanted, "@") {
+		wanted += "@localhost"
+	}
 	var n nodeOf
 	_ = cl.get(api("nodes", wanted), &n)
 	return n.Name
 }
+
+// isAlias reports whether the API resolves wanted to a node. No name resolves to an unknown node, which is "".
+func (cl *client) isAlias(wanted, node string) bool { return node != "" && cl.resolve(wanted) == node }
 
 // called reports whether wanted is a node's full name or the part before the @.
 func called(node, wanted string) bool { return node == wanted || strings.HasPrefix(node, wanted+"@") }

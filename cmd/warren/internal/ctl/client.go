@@ -376,7 +376,7 @@ func (c *call) node() (string, error) {
 		c.client.nodeName = o.Node
 	}
 	name := c.client.nodeName
-	if wanted := c.options.node; wanted != "" && !called(name, wanted) {
+	if wanted := c.options.node; wanted != "" && !called(name, wanted) && !c.client.isAlias(wanted, name) {
 		return "", failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': the node here is '%s'; "+
 			"give the address of the other one to --url or %s", wanted, name, variableURL)
 	}
