@@ -59,12 +59,8 @@ var codeName = regexp.MustCompile("`([a-z]+\\.[A-Za-z]\\w*(?:\\.[A-Za-z]\\w*)?)(
 // filePath is a folder or a file of the repository in backticks.
 var filePath = regexp.MustCompile("`((?:broker|cluster|cmd|protocol|store)/[\\w/]+(?:\\.go)?)`")
 
-// TestTheTourNamesWhatExists: docs/architecture.md says by name where things are.
-func TestTheTourNamesWhatExists(t *testing.T) {
-	tour, err := os.ReadFile("architecture.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+// TestPagesNameWhatExists: the tour, the design pages and CONTRIBUTING.md say by name where things are.
+func TestPagesNameWhatExists(t *testing.T) {
 	names, packages := map[string]bool{}, map[string]bool{}
 	_, syntax := parse(t, func(path, _ string) bool { return !strings.HasSuffix(path, "_test.go") })
 	for path, f := range syntax {
@@ -72,16 +68,79 @@ func TestTheTourNamesWhatExists(t *testing.T) {
 		packages[base] = true
 		addNames(names, base+".", f)
 	}
-	for _, m := range filePath.FindAllStringSubmatch(string(tour), -1) {
-		if _, err := os.Stat(filepath.Join("..", m[1])); err != nil {
-			t.Errorf("architecture.md: %v", err)
+	for page, text := range files(t, ".md") {
+		tour := page == tourPage
+		if !tour && page != "CONTRIBUTING.md" && !strings.HasPrefix(page, "docs/design/") {
+			continue
+		}
+		for _, m := range filePath.FindAllStringSubmatch(text, -1) {
+			if _, err := os.Stat(filepath.Join("..", m[1])); err != nil && m[1] != "cluster/begun" { // a file of the data directory
+				t.Errorf("%s: %v", page, err)
+			}
+		}
+		for _, m := range codeName.FindAllStringSubmatch(text, -1) {
+			of, rest, _ := strings.Cut(m[1], ".")
+			other := !tour && rest == strings.ToLower(rest) && !strings.Contains(rest, ".") // a method of AMQP, a key or a file
+			if packages[of] && !other && !names[m[1]] {
+				t.Errorf("%s: %s does not exist", page, m[1])
+			}
 		}
 	}
-	for _, m := range codeName.FindAllStringSubmatch(string(tour), -1) {
-		if of, _, _ := strings.Cut(m[1], "."); packages[of] && !names[m[1]] {
-			t.Errorf("architecture.md: %s does not exist", m[1])
+}
+
+const tourPage = "docs/architecture.md"
+
+// TestTheTourListsPackagesInOrder: its table has every package, after those that the package imports.
+func TestTheTourListsPackagesInOrder(t *testing.T) {
+	table, _, _ := strings.Cut(files(t, ".md")[tourPage], "## Where to look first")
+	place := func(dir string) int {
+		if strings.HasPrefix(dir, "broker/auth/") {
+			dir = "broker/auth/..."
+		}
+		return max(strings.Index(table, "\n| `"+dir+"`"), strings.Index(table, ", `"+dir+"` |"))
+	}
+	_, syntax := parse(t, func(path, _ string) bool {
+		return !strings.HasSuffix(path, "_test.go") && !strings.HasPrefix(path, "compat-tests/") && !strings.HasPrefix(path, "protocol/internal/")
+	})
+	for path, f := range syntax {
+		own := place(filepath.ToSlash(filepath.Dir(path)))
+		if own < 0 {
+			t.Errorf("%s: its package is not listed", path)
+		}
+		for _, spec := range f.Imports {
+			if dir, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "github.com/warrenmq/warren/"); ours && place(dir) > own {
+				t.Errorf("%s imports %s, which is listed after it", path, dir)
+			}
 		}
 	}
+}
+
+// TestLinksLeadSomewhere: a link within the repository names a file that exists, and one of its headings.
+func TestLinksLeadSomewhere(t *testing.T) {
+	pages, link := files(t, ".md"), regexp.MustCompile(`\]\(([^)#:\s]*)(?:#([^)\s]+))?\)`)
+	for page, text := range pages {
+		for _, m := range link.FindAllStringSubmatch(text, -1) {
+			target := page
+			if m[1] != "" {
+				target = filepath.ToSlash(filepath.Join(filepath.Dir(page), m[1]))
+			}
+			if _, err := os.Stat(filepath.Join("..", target)); err != nil {
+				t.Errorf("%s: %v", page, err)
+			} else if m[2] != "" && !slices.Contains(anchors(pages[target]), m[2]) {
+				t.Errorf("%s: %s has no heading #%s", page, target, m[2])
+			}
+		}
+	}
+}
+
+var heading, punctuation = regexp.MustCompile(`(?m)^#+ (.+)$`), regexp.MustCompile(`[^\w -]`)
+
+// anchors gives the names by which links refer to a page's headings.
+func anchors(page string) (names []string) {
+	for _, m := range heading.FindAllStringSubmatch(page, -1) {
+		names = append(names, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return names
 }
 
 // addNames notes what is declared at the top of a file, with the methods and fields of types.
