@@ -84,7 +84,7 @@ const headersField = "headers."
 var states = []string{queue.StateReady.String(), queue.StateUnacked.String(), queue.StateDelayed.String()}
 
 // reasons are those for which a message is dead-lettered.
-var reasons = []string{"rejected", "expired", "maxlen", "delivery_limit"}
+var reasons = []string{queue.Rejected.String(), queue.ExpiredTTL.String(), queue.MaxLength.String(), queue.DeliveryLimit.String()}
 
 // fields lists the named fields, other than headers.
 var fields = []field{
