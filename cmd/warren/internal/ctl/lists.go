@@ -81,7 +81,7 @@ var listings = []listing{
 		path: "users", banner: bannerOf("Listing users ..."), base: "user=name tags"},
 	{name: "list_vhosts", group: accessGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists virtual hosts",
 		path: "vhosts", banner: bannerOf("Listing vhosts ..."), base: "name",
-		more: "description tags default_queue_type tracing cluster_state metadata protected_from_deletion"},
+		more: "description tags default_queue_type tracing cluster_state metadata protected_from_deletion encrypted"},
 	{name: "list_permissions", group: accessGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists user permissions in a virtual host", fixed: true,
 		path:   "vhosts/{vhost}/permissions",
 		banner: bannerOf("Listing permissions for vhost {vhost:q} ..."),
