@@ -52,7 +52,7 @@ func (d *damage) requestRestart(why error) {
 }
 
 // reexec closes everything and executes the program again in this process. The data directory, which is damaged or an old copy, is set
-// aside, unless only etcd was set back, or a frontend was forgotten.
+// aside, unless only etcd was set back, or a frontend was forgotten. A signal that has come meanwhile ends the program instead.
 func (p *program) reexec(why error) error {
 	dir := p.values.Text("data_dir")
 	self, err := os.Executable()
@@ -67,6 +67,9 @@ func (p *program) reexec(why error) error {
 		if _, err := store.SetAside(dir, "damaged", clustered.OwnFiles()...); err != nil {
 			return errors.Join(why, err)
 		}
+	}
+	if p.heard() {
+		return nil
 	}
 	return errors.Join(why, syscall.Exec(self, os.Args, os.Environ())) //nolint:gosec // itself
 }

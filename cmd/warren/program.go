@@ -23,6 +23,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/budget"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
+	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 	"github.com/warrenmq/warren/cmd/warren/internal/journal"
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 	"github.com/warrenmq/warren/store"
@@ -37,6 +38,7 @@ type program struct {
 	journal *journal.Journal
 	logger  zerolog.Logger
 	stop    context.CancelFunc
+	heard   func() bool // whether a signal has asked the process to stop
 	hangups chan os.Signal
 	orders  chan func(context.Context) // the operator's requests
 	damage  damage
@@ -77,9 +79,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	if p.journal, err = journal.Open(p.values); err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT) // only now: opening a pipe may wait for ever
-	defer stop()
-	p.stop = stop
+	ctx := p.hearSignals() // only now: opening a pipe may wait for ever
 	p.logger = p.journal.Area("default")
 	if err := p.finishAside(); err != nil {
 		return errors.Join(err, p.journal.Close())
@@ -104,6 +104,16 @@ func serve(args []string, from settings.Sources) (err error) {
 		return errors.Join(err, p.close())
 	}
 	return p.run(ctx)
+}
+
+// hearSignals returns a context that ends with a signal, or with p.stop. A second Ctrl-C ends the process at once. A second SIGTERM does
+// not: scripts repeat it until the process is gone.
+func (p *program) hearSignals() (ctx context.Context) {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM)
+	signalled, _ := interrupt.By(syscall.SIGTERM, os.Interrupt) // for the life of the process
+	p.heard = func() bool { return signalled.Err() != nil }
+	ctx, p.stop = context.WithCancel(signalled)
+	return ctx
 }
 
 // begin starts a broker, unless the node has to find its cluster first.
@@ -163,7 +173,6 @@ func (p *program) run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	p.stop() // a second signal ends the process at once
 	p.logger.Info().Msg("stopping")
 	p.tellSupervisor(daemon.SdNotifyStopping)
 	return p.close()

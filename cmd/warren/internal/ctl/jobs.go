@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/english"
+	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 )
 
 var jobCommands = []*command{
@@ -129,13 +130,13 @@ func (c *call) move(match string, to any) (output, error) {
 func (c *call) awaitJob(j *jobOf) error {
 	shown := c.progress()
 	defer shown.end()
-	interrupted := make(chan struct{})
-	defer onSignal(func() { close(interrupted) })()
+	interrupted, stop := interrupt.Context()
+	defer stop()
 	for j.State == "running" || j.State == "paused" {
 		shown.say("%s", j.bar())
 		select {
 		case <-time.After(pollPause):
-		case <-interrupted:
+		case <-interrupted.Done():
 			return fail(exitUnavailable, "interrupted, but the job goes on: cancel_job %s stops it", j.ID)
 		}
 		*j = jobOf{ID: j.ID} // the API omits a problem that is over

@@ -10,12 +10,11 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/signal"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/plaintext"
+	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 )
 
 var messageFileCommands = []*command{
@@ -53,15 +52,13 @@ func exportMessages(c *call) (output, error) {
 	if c.args[1] == "-" {
 		return output{}, fill(c.Stdout)
 	}
-	defer onSignal(func() {
-		fmt.Fprintln(c.Stderr, "Interrupted.")
-		_ = from.Close() // this aborts the copy, and the partial file is removed
-	})()
-	err = writeFile(c.args[1], 0o600, fill)
-	if _, said := errors.AsType[*failure](err); err != nil && !said {
-		err = fail(exitData, "%v", err)
+	if err := writeFile(c.args[1], 0o600, fill); err != nil {
+		if _, said := errors.AsType[*failure](err); !said {
+			err = fail(exitData, "%v", err)
+		}
+		return output{}, err
 	}
-	return message("%s in %s, and still in the queue.", english.Count(shown.lines, "message is", "messages are"), c.args[1]), err
+	return message("%s in %s, and still in the queue.", english.Count(shown.lines, "message is", "messages are"), c.args[1]), nil
 }
 
 func cutOff(err error) error {
@@ -109,7 +106,9 @@ func importMessages(c *call) (output, error) {
 	shown := &counted{progress: c.progress()}
 	defer shown.end()
 	lines := &wholeLines{from: plaintext.Reader(from)}
-	defer onSignal(func() {
+	interrupted, stop := interrupt.Context()
+	defer stop()
+	defer context.AfterFunc(interrupted, func() {
 		lines.ending.Store(true)
 		fmt.Fprintln(c.Stderr, "Interrupted: waiting for the lines that are under way ...")
 	})()
@@ -169,19 +168,6 @@ type wholeLines struct {
 	passed atomic.Int64
 	ending atomic.Bool // a stop was requested
 	cut    atomic.Bool // it has stopped because of that request
-}
-
-// onSignal calls do on Ctrl-C or SIGTERM, until stop is called. A second signal ends the process.
-func onSignal(do func()) (stop func()) {
-	ctx, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	forget := context.AfterFunc(ctx, func() {
-		release()
-		do()
-	})
-	return func() {
-		forget()
-		release()
-	}
 }
 
 // Read implements io.Reader.

@@ -7,11 +7,13 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 	"github.com/warrenmq/warren/store"
 )
 
 // writeFile calls fill to write a file, but only if the file can be written. The file appears under its name only when it is complete and
-// synced. A symlink, a pipe or a device is written in place, because a new file would replace it.
+// synced. A symlink, a pipe or a device is written in place, because a new file would replace it. After a signal, writeFile does not wait
+// for fill.
 func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error {
 	if name == "" { // probably an unset variable in a script
 		return fail(exitUsage, "the name of the file is empty")
@@ -27,14 +29,23 @@ func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error 
 		}
 		return syncName(name)
 	}
+	interrupted, stop := interrupt.Context()
+	defer stop()
 	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".part-*")
 	if err != nil {
 		return fmt.Errorf("%s cannot be written: %w", name, errors.Unwrap(err)) // without the temporary name
 	}
 	defer os.Remove(file.Name())
 	_ = file.Chmod(mode) // not every file system has modes
-	if err := fillAndClose(file, fill); err != nil {
-		return err
+	filled := make(chan error, 1)
+	go func() { filled <- fillAndClose(file, fill) }()
+	select {
+	case <-interrupted.Done():
+		return fail(exitUnavailable, "Interrupted: %s is not written", name)
+	case err := <-filled:
+		if err != nil {
+			return err
+		}
 	}
 	if err := os.Rename(file.Name(), name); err != nil {
 		return err

@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync/atomic"
 	"time"
 )
 
 // progress is a status line that is rewritten in place on a terminal. Without a terminal, nothing is written.
 type progress struct {
-	to    io.Writer // nil: no terminal
-	width int
+	to    io.Writer    // nil: no terminal
+	width atomic.Int64 // an interrupted command ends the line while its work goes on
 }
 
 func (c *call) progress() *progress {
@@ -29,13 +30,12 @@ func (p *progress) say(format string, args ...any) {
 		return
 	}
 	line := fmt.Sprintf(format, args...)
-	fmt.Fprintf(p.to, "\r%-*s", p.width, line)
-	p.width = len(line)
+	fmt.Fprintf(p.to, "\r%-*s", int(p.width.Swap(int64(len(line)))), line)
 }
 
 func (p *progress) end() {
-	if p.width > 0 {
-		fmt.Fprintf(p.to, "\r%*s\r", p.width, "")
+	if width := int(p.width.Load()); width > 0 {
+		fmt.Fprintf(p.to, "\r%*s\r", width, "")
 	}
 }
 

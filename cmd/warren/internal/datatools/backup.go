@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
+	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 	"github.com/warrenmq/warren/store"
 )
 
@@ -40,7 +41,7 @@ func Backup(args []string) error {
 	if err != nil || file == "verify" {
 		return cmp.Or(err, errBackupUsage)
 	}
-	ctx, stop := untilInterrupted()
+	ctx, stop := interrupt.Context()
 	defer stop()
 	if err := mayWrite(file); err != nil {
 		return err
@@ -197,7 +198,7 @@ func Restore(args []string) error {
 		return err
 	}
 	file, dir := args[0], args[1]
-	ctx, stop := untilInterrupted()
+	ctx, stop := interrupt.Context()
 	defer stop()
 	from, size, err := input(ctx, file)
 	if err != nil {

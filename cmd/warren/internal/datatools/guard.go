@@ -6,10 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"slices"
-	"syscall"
 
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/settings"
@@ -102,14 +99,6 @@ func roomToRestore(size int64, dir string) error {
 		return fmt.Errorf("%w on the disk of %s: %s are free, and it takes %s: nothing was restored", errNoRoom, dir, megabytes(int64(free)), megabytes(int64(needs)))
 	}
 	return nil
-}
-
-// untilInterrupted returns a context that ends with Ctrl-C or a termination signal. A second signal ends the process immediately.
-func untilInterrupted() (ctx context.Context, stop context.CancelFunc) {
-	signals := slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGHUP}, signal.Ignored) // ignored signals stay ignored, as with nohup
-	ctx, stop = signal.NotifyContext(context.Background(), append(signals, syscall.SIGTERM)...)
-	context.AfterFunc(ctx, stop)
-	return ctx, stop
 }
 
 // orInterrupted replaces the error of an interrupted command with one that says just that, and the outcome.

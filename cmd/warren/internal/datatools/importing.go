@@ -11,6 +11,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/jsonline"
+	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 )
 
 // Limits of one batch of imported messages. A larger message still goes into one batch.
@@ -25,7 +26,7 @@ func importStore(args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := untilInterrupted()
+	ctx, stop := interrupt.Context()
 	defer stop()
 	from, _, err := input(ctx, file)
 	if err != nil {

@@ -13,10 +13,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"sync"
-	"syscall"
 	"time"
+
+	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 )
 
 // Run makes the load that the arguments describe, and prints how it went.
@@ -25,7 +25,7 @@ func Run(args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := interrupt.Expected()
 	defer stop()
 	return o.run(ctx, os.Stdout)
 }

@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 	"unicode"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/broker/english"
+	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 )
 
 // ErrEmpty is returned if there was no message.
@@ -82,23 +81,15 @@ func (s *session) take(ctx context.Context, queue string, count int, out *printe
 // patience is how long a message may take to be printed, or confirmed, after an interruption.
 const patience = time.Second
 
-// interruptions returns the signals that end a command.
-func interruptions() []os.Signal {
-	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // as it is under nohup
-		signals = append(signals, syscall.SIGHUP)
-	}
-	return signals
-}
-
 // untilInterrupted calls run with a context that ends on interruption. It does not wait longer than patience for a run that hangs in a write.
 func untilInterrupted(run func(context.Context) error) error {
-	ctx, stop := signal.NotifyContext(context.Background(), interruptions()...)
+	ctx, stop := interrupt.Expected()
 	defer stop()
+	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() {
 		ended <- run(ctx)
-		stop()
+		cancel()
 	}()
 	<-ctx.Done()
 	select {

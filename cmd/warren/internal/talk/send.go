@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/plaintext"
+	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 )
 
 // window is how many messages may be unconfirmed at a time.
@@ -46,7 +45,7 @@ func Send(args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), slices.DeleteFunc(interruptions(), signal.Ignored)...)
+	ctx, stop := interrupt.Context()
 	defer stop()
 	context.AfterFunc(ctx, func() { time.AfterFunc(patience, s.hangUp) })
 	if len(rest) == 2 {
