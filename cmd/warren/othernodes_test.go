@@ -144,3 +144,28 @@ func TestACommandGoesOnlyToTheNodeThatIsMeant(t *testing.T) {
 		t.Errorf("with --data-dir: exit code %d", code)
 	}
 }
+
+// TestToolsReachABrokerInADeepDirectory, such as a build server's workspace. The path of a socket may have only about 100 bytes.
+func TestToolsReachABrokerInADeepDirectory(t *testing.T) {
+	deep, temp := filepath.Join(t.TempDir(), strings.Repeat("deep", 30)), t.TempDir()
+	must(t, os.Mkdir(deep, 0o700))
+	data := filepath.Join(deep, "data")
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	for _, c := range []struct{ dataDir, temp string }{{data, temp}, {"data", temp}, {data, deep}} {
+		t.Setenv("TMPDIR", c.temp)
+		p := run(t, deep, "--data-dir", c.dataDir, "--node-name", "deep", "--metrics-listen", "")
+		command(t, "ctl", "--data-dir", data, "ping")
+		command(t, "ctl", "-n", "deep", "ping")
+		copied := filepath.Join(data, "..", "copy")
+		command(t, "store", "backup", "--data-dir", data, copied)
+		p.stop()
+		if said := refusal(t, "store", "backup", "--data-dir", data, copied+"2"); !strings.Contains(said, "dial unix "+data) {
+			t.Errorf("the error does not name the socket: %s", said)
+		}
+		left, err := filepath.Glob(filepath.Join(c.temp, "warren*"))
+		if must(t, err); len(left) > 0 || fileExists(filepath.Join(data, "control.sock")) {
+			t.Errorf("the socket is left, or %q", left)
+		}
+		must(t, os.RemoveAll(copied))
+	}
+}

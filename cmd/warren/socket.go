@@ -21,6 +21,7 @@ import (
 	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/broker/management"
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
 // controlSocket lets the process's user, and root, administer it without a password. It serves the requests about the process itself, and
@@ -44,9 +45,6 @@ type attached struct {
 	ctx      context.Context // cancels the requests
 }
 
-// socketPathMax is the longest path that a socket can have on every system.
-const socketPathMax = 100
-
 // noSockets are the errors of file systems without sockets, such as Windows shares and folders shared with a virtual machine, and of
 // systems that give the process no Unix sockets at all.
 var noSockets = []error{syscall.EPERM, syscall.EOPNOTSUPP, syscall.EINVAL, syscall.ENOSYS, syscall.EAFNOSUPPORT, winsockNoFamily, winsockNotSupported}
@@ -59,14 +57,14 @@ const operatorTime = 5 * time.Second
 
 // openSocket listens; it returns nil if there is to be no socket. A data directory that cannot have one is no reason not to start.
 func (p *program) openSocket(path string, listen func(string) (net.Listener, error)) (*controlSocket, error) {
-	if len(path) > socketPathMax {
-		p.logger.Warn().Str("path", path).Msg("there is no control socket: its path is too long; set control_socket")
-		path = ""
-	}
 	if path == "" {
 		return nil, nil
 	}
 	l, err := listen(path)
+	if errors.Is(err, nodes.ErrLongPath) {
+		p.logger.Warn().Str("path", path).Msg("there is no control socket: its path is too long; set control_socket")
+		return nil, nil
+	}
 	if slices.ContainsFunc(noSockets, func(no error) bool { return errors.Is(err, no) }) && !p.values.Said("control_socket") {
 		p.logger.Warn().Err(err).Msg("there is no control socket, which the command-line tools and joining by the cookie need: " +
 			"no socket can be made in the data directory; if its file system has none, set control_socket to a path on another")
@@ -100,7 +98,7 @@ func listenAt(path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, err
 	}
-	if conn, err := net.Dial("unix", path); err == nil {
+	if conn, err := nodes.Dial(context.Background(), path); err == nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%s: the control socket is in use by another process", path)
 	}
@@ -110,7 +108,7 @@ func listenAt(path string) (net.Listener, error) {
 	if err := removeIfThere(path); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("unix", path)
+	l, err := nodes.Listen(path)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
 // client sends HTTP requests to a broker.
@@ -87,8 +89,7 @@ func socketClient(path string, timeout time.Duration) *client {
 		if path == "" {
 			return nil, os.ErrNotExist
 		}
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", path)
+		return nodes.Dial(ctx, path)
 	}, timeout)
 	cl.local = true
 	return cl

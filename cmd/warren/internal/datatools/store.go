@@ -31,6 +31,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 	"github.com/warrenmq/warren/store"
 )
 
@@ -167,8 +168,7 @@ func checkPaths(paths []string) error {
 func operatorClient(values *settings.Values) (client *http.Client, socket string) {
 	socket = configure.ControlSocket(values)
 	return &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", socket)
+		return nodes.Dial(ctx, socket)
 	}}}, socket
 }
 

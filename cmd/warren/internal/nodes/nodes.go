@@ -3,14 +3,15 @@
 //  1. A serving process registers in its user's list of the nodes on this machine (List.Enter).
 //  2. Tools, and nodes that join, look a name up there (List.Find).
 //  3. For a node that is not listed, the address is derived from the name (Address).
+//  4. A listed node is reached by its control socket (Dial, Listen).
 package nodes
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 )
@@ -94,7 +95,7 @@ func (l List) all() (list []Node) {
 }
 
 func listens(socket string) bool {
-	conn, err := net.Dial("unix", socket)
+	conn, err := Dial(context.Background(), socket)
 	if err == nil {
 		_ = conn.Close()
 	}
