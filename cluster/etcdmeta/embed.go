@@ -62,6 +62,15 @@ var ErrNotLost = errors.New("most members of etcd can be reached from here: noth
 var ErrRemoved = errors.New("the cluster has forgotten this node, and removed its member of etcd " +
 	"(if warren cluster recover did that, keep the data here, and follow docs/cluster.md instead)")
 
+// RemovedError is ErrRemoved, with the client URLs of the other voters as the member last knew them.
+type RemovedError struct{ Others []string }
+
+// Error implements error.
+func (*RemovedError) Error() string { return ErrRemoved.Error() }
+
+// Unwrap returns ErrRemoved.
+func (*RemovedError) Unwrap() error { return ErrRemoved }
+
 // errBehind is returned for a member that does not become ready though it has found a leader.
 var errBehind = errors.New("the embedded etcd found a leader, and has not caught up with it in time (its link or disk may be too slow, or others have stopped)")
 

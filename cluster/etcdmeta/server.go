@@ -105,7 +105,7 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 		defer e.Close()
 		select {
 		case <-server.Server.StoppingNotify(): // it stops by itself only when the others reject it
-			return nil, ErrRemoved
+			return nil, &RemovedError{Others: e.Others()}
 		default:
 			return nil, fmt.Errorf("the embedded etcd ended: %w", err)
 		}

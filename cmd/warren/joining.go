@@ -149,6 +149,9 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 	if ran {
 		err = errors.Join(err, p.startApp(ctx))
 	}
+	if err != nil && said != "" { // a command that fails shows only its error
+		return "", fmt.Errorf("%w. This node was reset before that. %s", err, said)
+	}
 	return said, err
 }
 
@@ -174,19 +177,16 @@ func (p *program) joiningCookie(o order) (authority.Cookie, error) {
 	return cookie, err
 }
 
-// changeCluster leaves the node's cluster, and enters another.
+// changeCluster leaves the node's cluster, and enters another. If it has set data aside, it says where, also beside an error.
 func (p *program) changeCluster(ctx context.Context, enter func() error) (string, error) {
 	if err := p.stopApp(); err != nil {
 		return "", err
 	}
 	said, err := p.reset(ctx, order{})
 	if err != nil {
-		return "", err
+		return said, err
 	}
-	if err := enter(); err != nil {
-		return "", fmt.Errorf("%w. %s", err, said)
-	}
-	return said, nil
+	return said, enter()
 }
 
 // admission checks that the node at an address accepts this one, and returns the function that joins it.

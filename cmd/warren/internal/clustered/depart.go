@@ -43,34 +43,38 @@ func (o *Options) OwnsEtcd() bool { return o.Embed != nil && o.Embed.Members == 
 
 // Depart takes a stopped node out of its cluster, unless the others need it. Its data directory stays as it is. mayGo is the last check; it
 // gets the addresses of the other nodes.
-func Depart(ctx context.Context, o Options, last Last, mayGo func(others []string) error) (err error) {
-	if o.OwnsEtcd() && o.Embed.Fresh() || Removed(ctx, o, last) { // it never joined, or is already out
-		return nil
-	}
+func Depart(ctx context.Context, o Options, last Last, mayGo func(others []string) error) error {
 	o.Anew = func(error) {} // nothing runs that would have to restart
-	n := newNode(o)
-	uuid, err := identity(n.Dir)
-	if err != nil {
-		return err
+	n, urls := newNode(o), slices.Concat(last.etcd, o.Grow)
+	switch fresh := o.OwnsEtcd() && o.Embed.Fresh(); {
+	case fresh && !hasWitness(o.Dir): // it never joined
+		return nil
+	case !fresh && !Removed(ctx, o, last):
+		err := n.depart(ctx, last, mayGo)
+		removed, is := errors.AsType[*etcdmeta.RemovedError](err)
+		if !is {
+			return err
+		}
+		urls = append(urls, removed.Others...)
 	}
+	return n.departWithoutMember(ctx, urls, last, mayGo)
+}
+
+func cannotAsk(why error) error {
+	return fmt.Errorf("the cluster cannot be asked whether it needs this node: %w; force_reset does not ask", why)
+}
+
+// depart opens etcd, leaves the cluster, and closes the node.
+func (n *Node) depart(ctx context.Context, last Last, mayGo func(others []string) error) (err error) {
 	defer func() { err = errors.Join(err, n.Close()) }()
-	if err := n.openEtcd(ctx); errors.Is(err, etcdmeta.ErrRemoved) {
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("the cluster cannot be asked whether it needs this node: %w; force_reset does not ask", err)
-	}
-	n.endLeftovers(ctx, uuid)
-	if err := n.nodesPart.AwaitExpiry(ctx); err != nil { // dead nodes must not count towards a majority
+	if err := n.openStopped(ctx); err != nil {
 		return err
 	}
-	id := n.registry.View().Identify(uuid)
-	n.Self.ID = id
-	others := n.Addresses()
-	if len(others) == 0 && n.OwnsEtcd() { // the cluster ends with it
+	if len(n.Addresses()) == 0 && n.OwnsEtcd() { // the cluster ends with it
 		return nil
 	}
-	if id != 0 {
-		if err := errors.Join(n.awaitDispensable(ctx, id, last.voters), n.checkOtherMembers(ctx), mayGo(others)); err != nil {
+	if id := n.Self.ID; id != 0 {
+		if err := errors.Join(n.awaitDispensable(ctx, id, last.voters), n.checkOtherMembers(ctx), mayGo(n.Addresses())); err != nil {
 			return err
 		}
 		if err := n.registry.Forget(ctx, id); err != nil {
@@ -78,6 +82,45 @@ func Depart(ctx context.Context, o Options, last Last, mayGo func(others []strin
 		}
 	}
 	return n.removeOwnMember(ctx)
+}
+
+// departWithoutMember is depart through the members of etcd at urls, for a node whose own is removed or has no data. The cluster may still
+// need that node: warren cluster recover removes the members of all other survivors.
+func (n *Node) departWithoutMember(ctx context.Context, urls []string, last Last, mayGo func(others []string) error) (err error) {
+	o := n.Options
+	if o.Embed, o.Endpoints = nil, n.otherURLs(urls); len(o.Endpoints) == 0 {
+		return cannotAsk(fmt.Errorf("%s has no data of etcd, and no other member is known", n.Embed.Dir))
+	}
+	outside := newNode(o)
+	defer func() { err = errors.Join(err, outside.Close()) }()
+	if err := outside.openStopped(ctx); err != nil || outside.Self.ID == 0 { // 0: it is forgotten
+		return err
+	}
+	if err := errors.Join(outside.awaitDispensable(ctx, outside.Self.ID, last.voters), mayGo(outside.Addresses())); err != nil {
+		return fmt.Errorf("%w. This node has lost its member of etcd, as after warren cluster recover: to start it, remove only %s, "+
+			"run warren cluster join with a new token, and leave out etcd_members", err, n.Embed.Dir)
+	}
+	if _, err := etcdmeta.RemoveMember(ctx, outside.client, n.Name, true); err != nil { // first: once forgotten, the name may be another node's
+		return err
+	}
+	return outside.registry.Forget(ctx, outside.Self.ID)
+}
+
+// openStopped reads the cluster's records for a node that does not run, and sets Self.ID, which is 0 unless the cluster knows the node.
+func (n *Node) openStopped(ctx context.Context) error {
+	uuid, err := identity(n.Dir)
+	if err != nil {
+		return err
+	}
+	if err := n.openEtcd(ctx); err != nil {
+		return cannotAsk(err)
+	}
+	n.endLeftovers(ctx, uuid)
+	if err := n.nodesPart.AwaitExpiry(ctx); err != nil { // dead nodes must not count towards a majority
+		return err
+	}
+	n.Self.ID = n.registry.View().Identify(uuid)
+	return nil
 }
 
 // Removed reports whether the others have removed a stopped node's member of etcd from their cluster.
@@ -127,8 +170,7 @@ const askTime = 2 * time.Second
 
 // removed reports whether the other members have removed this node's member, which then would not start.
 func (n *Node) removed(ctx context.Context, urls []string) bool {
-	urls = slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return slices.Contains(n.Endpoints, url) })
-	if len(urls) == 0 {
+	if urls = n.otherURLs(urls); len(urls) == 0 {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -140,6 +182,12 @@ func (n *Node) removed(ctx context.Context, urls []string) bool {
 	defer func() { _ = client.Close() }()
 	list, err := client.MemberList(ctx)
 	return err == nil && !slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == n.Name })
+}
+
+// otherURLs returns the URLs of etcd, each once, without that of this node's member.
+func (n *Node) otherURLs(urls []string) []string {
+	urls = slices.Compact(slices.Sorted(slices.Values(urls)))
+	return slices.DeleteFunc(urls, func(url string) bool { return url == n.Embed.Endpoint() })
 }
 
 // checkOtherMembers fails if etcd cannot do without this node's member. It would refuse the removal only after the node had left.

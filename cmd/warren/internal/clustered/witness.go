@@ -26,12 +26,18 @@ const witnessFile = "etcd-revision"
 // exportHint ends an error message, for an operator who has lost etcd for good.
 const exportHint = "warren store export writes the messages, and with an empty data directory the node begins anew"
 
+// hasWitness reports whether a data directory has the witness file. If the disk does not tell, it counts as having one.
+func hasWitness(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, witnessFile))
+	return !errors.Is(err, os.ErrNotExist)
+}
+
 // clusterGroups returns the groups that are stored here, unless they are those of a single broker that has yet to found a cluster.
 func (n *Node) clusterGroups(ctx context.Context) ([]uint64, error) {
 	if !Known(n.Dir) {
 		return nil, nil
 	}
-	if _, err := os.Stat(filepath.Join(n.Dir, witnessFile)); errors.Is(err, os.ErrNotExist) {
+	if !hasWitness(n.Dir) {
 		if local, _, err := n.Local.Load(ctx, nil); err != nil || len(local) > 0 {
 			return nil, err
 		}
