@@ -53,16 +53,43 @@ func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error 
 			if err := absent.remove(ctx, client, members); err != nil {
 				return false, err
 			}
-			added, err := client.MemberAddAsLearner(ctx, []string{peer})
-			if err != nil {
+			if members, err = addLearner(ctx, client, peer); err != nil {
 				return false, err
 			}
-			members = added.Members
 		}
 		o.Members, o.Joining = o.initial(members, peer), true
 		return true, nil
 	})
 }
+
+// growLease is the ID of the lease that a node holds while it adds its member. It has no keys, and nodes that do not know it are not held up.
+const growLease = 1
+
+// addLearner adds a member unless etcd would refuse it because of another learner, and returns all members. A refused addition stays in
+// etcd's log: a member that replays it after a restart dials that address ten times a second, and the real member logs each attempt.
+func addLearner(ctx context.Context, client *clientv3.Client, peer string) ([]*etcdserverpb.Member, error) {
+	_, err := clientv3.RetryLeaseClient(client).LeaseGrant(ctx, &etcdserverpb.LeaseGrantRequest{ID: growLease, TTL: int64(growTime.Seconds())})
+	if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist) {
+		return nil, errOtherJoins
+	}
+	if err == nil { // else go on without it: an etcd that is full grants no lease
+		defer func() { _, _ = client.Revoke(ctx, growLease) }() // or it expires
+	}
+	list, err := client.MemberList(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(list.Members, (*etcdserverpb.Member).GetIsLearner) {
+		return nil, errOtherJoins
+	}
+	added, err := client.MemberAddAsLearner(ctx, []string{peer})
+	if err != nil {
+		return nil, err
+	}
+	return added.Members, nil
+}
+
+var errOtherJoins = errors.New("another node is joining, and etcd takes one at a time")
 
 // checkScheme keeps a member with TLS out of an etcd without, which can only be an external one. That would give it a vote, and then miss it.
 func checkScheme(peer string, urls []string, members []*etcdserverpb.Member) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -67,6 +68,44 @@ func TestAJoinIsRepeatedAfterTheOthersWereAway(t *testing.T) {
 	defer second.Close()
 	if others := second.Others(); len(others) != 1 || others[0] != founder.ClientURL {
 		t.Errorf("the other voters are %v", others)
+	}
+}
+
+// TestEtcdRefusesNoneOfTheMembersThatJoinAtOnce: it would dial their addresses for good after a restart.
+func TestEtcdRefusesNoneOfTheMembersThatJoinAtOnce(t *testing.T) {
+	var refused, added atomic.Int32
+	o := memberOptions(t, "founder")
+	o.Logger = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, text string) {
+		if strings.HasPrefix(text, "Validation on configuration change failed") {
+			refused.Add(1)
+		}
+	}))
+	founder, err := Embed(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer founder.Close()
+	client, err := Dial(clientv3.Config{Endpoints: []string{o.ClientURL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for range 2 { // the second time there is a learner
+		var joins sync.WaitGroup
+		for range 4 {
+			peer := "http://" + freeAddress(t)
+			joins.Go(func() {
+				if _, err := addLearner(t.Context(), client, peer); err == nil {
+					added.Add(1)
+				} else if !errors.Is(err, errOtherJoins) {
+					t.Error(err)
+				}
+			})
+		}
+		joins.Wait()
+	}
+	if added.Load() != 1 || refused.Load() != 0 {
+		t.Errorf("etcd has added %d members, and refused %d", added.Load(), refused.Load())
 	}
 }
 
