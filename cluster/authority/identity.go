@@ -1,6 +1,7 @@
 package authority
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -33,6 +34,9 @@ func (d Dir) Files() Files { return Files{d.NodeFile(), d.NodeFile(), d.CAFile()
 type Identity struct {
 	// Failed is called once when the files have changed and cannot be used. It is set before the Identity is used, and may be nil.
 	Failed func(error)
+	// Checks are what other nodes demand of a certificate. A new one is unusable if it fails one that the previous certificate passes. They
+	// are set before the Identity is used.
+	Checks []Check
 
 	files Files
 	pool  *x509.CertPool
@@ -71,7 +75,7 @@ func OpenOwn(files Files) (*Identity, error) {
 func (i *Identity) read() error {
 	c, err := pemfile.Pair(i.files.Certificate, i.files.Key, nil)
 	if err == nil && i.current != nil {
-		err = pemfile.Replaces(c.Leaf, i.current.Leaf, time.Now())
+		err = cmp.Or(pemfile.Replaces(c.Leaf, i.current.Leaf, time.Now()), i.checkSuccessor(&c))
 	}
 	if err == nil {
 		i.current = &c

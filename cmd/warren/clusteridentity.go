@@ -35,7 +35,10 @@ func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err e
 		if f.CA == "" || f.Certificate == "" || f.Key == "" {
 			return nil, false, errors.New("give all of cacertfile, certfile and keyfile")
 		}
-		i, err = authority.Open(f)
+		if i, err = authority.Open(f); err == nil {
+			host, _, _ := net.SplitHostPort(clusterAddress(v)) // it was checked
+			i.Checks = []authority.Check{i.CheckChain, authority.CheckHost(host)}
+		}
 		return i, false, err
 	}
 	dir := clusterDir(v)
@@ -62,10 +65,16 @@ func (s *server) reissue() {
 	}
 }
 
-// watchIdentity has failed called when the files of the cluster certificate change, and cannot be used.
+// watchIdentity has failed called when the files of the cluster certificate change, and cannot be used; and now, if the certificate of
+// cluster_tls would be refused. The node goes on then: it may be alone, or its clock may yet be corrected.
 func watchIdentity(v *settings.Values, i *authority.Identity, failed func(error)) {
 	if failed == nil {
 		return
+	}
+	if file := v.Text("cluster_tls.certfile"); file != "" {
+		if err := i.CheckChain(i.Certificate()); err != nil {
+			failed(fmt.Errorf("other nodes will refuse this one until cluster_tls.certfile %s is replaced: %w", file, err))
+		}
 	}
 	i.Failed = func(err error) {
 		if v.Boolean("etcd_embed") {
