@@ -165,6 +165,7 @@ func (k *Keys) look(ctx context.Context, said map[string]time.Time) {
 		if wasOpen && err != nil && k.Closed != nil {
 			k.Closed(record.Name)
 		}
+		k.logLack(record.Name, v)
 		last, closed := said[record.Name]
 		switch {
 		case err == nil && closed:
@@ -175,6 +176,18 @@ func (k *Keys) look(ctx context.Context, said map[string]time.Time) {
 			k.Logger.Error().Err(err).Str("vhost", record.Name).Msg("the encrypted vhost is closed")
 		}
 	})
+}
+
+// logLack logs once that another node has wrapped the keys of an open vhost with a master key that this one lacks.
+func (k *Keys) logLack(name string, v *VHost) {
+	open := v.isOpen()
+	v.mu.Lock()
+	lack, said := v.lacks(), v.lackSaid
+	v.lackSaid = lack != nil
+	v.mu.Unlock()
+	if open && lack != nil && !said {
+		k.Logger.Error().Err(lack).Str("vhost", name).Msg("the master key does not fit: the vhost cannot be opened after a restart")
+	}
 }
 
 func (k *Keys) tellWaits(record *topology.VHost, v *VHost) {

@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,6 +40,7 @@ type VHost struct {
 	closed    bool             // the key has not been confirmed for too long, or is lost
 	closing   error            // see State.Closing
 	unfit     error            // see Keys.NoteFit
+	lackSaid  bool             // see Keys.logLack
 }
 
 // dataKey is an unwrapped key of the vhost, with its wrapped form.
@@ -151,9 +153,17 @@ func (v *VHost) state() State {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	if v.period.Load() != nil && !v.closed {
-		return State{VHost: v.name, Unfit: v.unfit, Closing: v.closing}
+		return State{VHost: v.name, Unfit: cmp.Or(v.unfit, v.lacks()), Closing: v.closing}
 	}
 	return State{VHost: v.name, Err: v.failed}
+}
+
+// lacks returns why the keys in the metadata could not be unwrapped, unless the service only failed to answer. The caller holds mu.
+func (v *VHost) lacks() error {
+	if errors.Is(v.failed, ErrLost) || errors.Is(v.failed, ErrChanged) {
+		return v.failed
+	}
+	return nil
 }
 
 // unwrap installs the keys from the metadata and starts sealing with the last. Both happen under one lock, so a key that is known is also in use.
@@ -164,6 +174,9 @@ func (v *VHost) unwrap(ctx context.Context, s Service, keys []topology.VHostKey)
 	v.failed, v.asked = err, time.Now()
 	if err != nil {
 		return err
+	}
+	if !slices.ContainsFunc(keys, func(k topology.VHostKey) bool { return v.keys[k.Number].VHostKey == k }) {
+		v.unfit = nil // the service has just unwrapped them all
 	}
 	v.keys, v.newest, v.confirmed, v.closed = unwrapped, keys[len(keys)-1].Number, v.asked, false
 	v.closing = nil
@@ -282,7 +295,11 @@ func (v *VHost) key(number uint32) ([]byte, error) {
 		if missed && at == revision || ctx.Err() != nil {
 			v.mu.Lock()
 			v.missed[number] = revision
+			failed := v.failed
 			v.mu.Unlock()
+			if failed != nil { // not wrapped: this says nothing of the message
+				return nil, fmt.Errorf("the vhost has no key %d on this node: %s", number, failed.Error())
+			}
 			return nil, fmt.Errorf("the vhost has no key %d", number)
 		}
 		if _, err := v.of.refresh(ctx, v.name); err != nil {

@@ -5,7 +5,11 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -91,5 +95,38 @@ func TestAnOpenVHostStaysOpen(t *testing.T) {
 	}
 	if err := v.open(t.Context(), masterOf(t, 1), renewed); err != nil || v.has(renewed) {
 		t.Errorf("%v; it claims to have the new key: %v", err, v.has(renewed))
+	}
+}
+
+// TestANodeThatWasLeftOutOfAChangeOfKeysSaysSo at once, and no longer when the keys are wrapped anew with one that it has.
+func TestANodeThatWasLeftOutOfAChangeOfKeysSaysSo(t *testing.T) {
+	own := masterOf(t, 1)
+	v, keys := opened(t, own, "v")
+	var log strings.Builder
+	v.of.Logger = zerolog.New(&log)
+	change := func(by *Master) {
+		t.Helper()
+		var err error
+		if keys, err = Rewrap(t.Context(), by, "v", keys); err != nil {
+			t.Fatal(err)
+		}
+		v.asked = time.Time{}
+		if err := v.open(t.Context(), own, keys); err != nil {
+			t.Fatal(err)
+		}
+		v.of.logLack("v", v)
+		v.of.logLack("v", v)
+	}
+	change(masterOf(t, 2, 1))
+	if s := v.state(); s.Err != nil || !errors.Is(s.Unfit, ErrLost) || strings.Count(log.String(), "does not fit") != 1 {
+		t.Errorf("%+v, and the log has %s", s, log.String())
+	}
+	if _, err := v.key(keys[0].Number + 1); err == nil || Damaged(err) || !strings.Contains(err.Error(), ErrLost.Error()) {
+		t.Errorf("a newer key: %v", err)
+	}
+	v.unfit = ErrLost // as the broker notes it
+	change(masterOf(t, 1, 2))
+	if s := v.state(); s.Unfit != nil {
+		t.Error(s.Unfit)
 	}
 }
