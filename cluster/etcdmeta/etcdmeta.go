@@ -248,10 +248,11 @@ var ErrVersion = errors.New("the cluster's version of etcd is incompatible with 
 
 // Away reports whether an error means that etcd does not answer, so that a retry may succeed. A rejection of this node's credentials is an answer.
 func Away(err error) bool {
-	return (errors.Is(err, meta.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrVersion)) && !refused(err)
+	return (errors.Is(err, meta.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrVersion)) && !Refused(err)
 }
 
-func refused(err error) bool {
+// Refused reports whether etcd has rejected this node's credentials, or denied them a permission.
+func Refused(err error) bool {
 	return errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrAuthFailed)
 }
 
@@ -260,7 +261,7 @@ func unavailable(err error) error {
 	if err == nil || errors.Is(err, meta.ErrConflict) {
 		return err
 	}
-	if refused(err) {
+	if Refused(err) {
 		return fmt.Errorf("%w: etcd refuses the credentials it was given: %w", meta.ErrUnavailable, err)
 	}
 	if errors.Is(err, rpctypes.ErrNoSpace) {

@@ -267,6 +267,8 @@ const (
 
 // retryEtcd calls do, and retries while etcd does not answer, until ctx ends.
 func (n *Node) retryEtcd(ctx context.Context, do func() error) error {
+	var said string // the error that was logged last, at saidAt
+	var saidAt time.Time
 	for {
 		err := do()
 		switch {
@@ -274,14 +276,11 @@ func (n *Node) retryEtcd(ctx context.Context, do func() error) error {
 			return fmt.Errorf("%s: %w. Run rabbitmqctl forget_cluster_node %s on another node, and start this one again", n.Embed.Dir, err, n.Name)
 		case ctx.Err() != nil:
 			return err
-		case errors.Is(err, etcdmeta.ErrDiffers):
-			n.Logger.Error().Err(err).Msg("the node waits for two members that agree before it starts")
-		case errors.Is(err, etcdmeta.ErrVersion):
-			n.Logger.Warn().Err(err).Msg("the node waits for a version of etcd that it can join")
-		case etcdmeta.Away(err):
-			n.Logger.Warn().Err(err).Strs("endpoints", n.Endpoints).Msg("etcd does not answer: the node waits for it before it starts")
-		default:
-			return err
+		case !errors.Is(err, etcdmeta.ErrDiffers) && !etcdmeta.Away(err):
+			return n.advise(err)
+		case err.Error() != said || time.Since(saidAt) >= repeatPause:
+			said, saidAt = err.Error(), time.Now()
+			n.logWait(ctx, err)
 		}
 		select {
 		case <-time.After(waitPause):

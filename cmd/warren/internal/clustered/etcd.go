@@ -150,7 +150,8 @@ func (n *Node) embed(ctx context.Context) error {
 	}
 	if len(n.Grow) > 0 && n.Embed.Fresh() { // at later starts, those addresses may belong to another cluster
 		late := time.AfterFunc(3*openLeast, func() { // etcd admits nobody for 5 s after the last member has connected
-			n.Logger.Warn().Msgf("the node waits to become a member of etcd at %s: most members have to run, and nodes get in one at a time. "+
+			n.Logger.Warn().Msgf("the node waits to become a member of etcd at %s: nodes get in one at a time, and only while the members that run "+
+				"would be a majority of one more, so all of three: start or forget those that are down. "+
 				"If that cluster is lost, recover it with warren cluster recover, or empty this node's data directory", strings.Join(n.Grow, ", "))
 		})
 		defer late.Stop()

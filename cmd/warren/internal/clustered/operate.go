@@ -47,9 +47,9 @@ func (n *Node) reach(ctx context.Context) error {
 	probe := time.AfterFunc(probeAfter, func() { probed <- etcdmeta.Probe(ctx, n.client.Endpoints(), n.EtcdTLS) })
 	_, err := n.client.Get(ctx, n.Prefix+"reach")
 	if probe.Stop() || err == nil {
-		return err
+		return n.advise(err)
 	}
-	return cmp.Or(<-probed, err)
+	return n.advise(cmp.Or(<-probed, err))
 }
 
 // probeAfter is how long reach waits for etcd before it also looks at the certificates.

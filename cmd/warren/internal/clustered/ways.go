@@ -24,6 +24,14 @@ func dialDirectly(ctx context.Context, address string) (net.Conn, error) {
 	return hosts.Dial(ctx, "tcp", address)
 }
 
+// addressOf returns the address of an endpoint, which may be written without a scheme.
+func addressOf(endpoint string) string {
+	if u, err := url.Parse(endpoint); err == nil && u.Host != "" {
+		return u.Host
+	}
+	return endpoint
+}
+
 // helpers are the other nodes, as detour sees them.
 type helpers struct{ *Node }
 
@@ -47,11 +55,7 @@ func (h helpers) Through(ctx context.Context, node uint64, address string) (net.
 func (n *Node) connect(ctx context.Context, address string) (net.Conn, error) {
 	own := ""
 	for _, endpoint := range n.Endpoints {
-		at := endpoint
-		if u, err := url.Parse(endpoint); err == nil && u.Host != "" {
-			at = u.Host
-		}
-		if own == "" || at == address {
+		if at := addressOf(endpoint); own == "" || at == address {
 			own = at
 		}
 	}

@@ -123,6 +123,14 @@ func TestWhoBeginsACluster(t *testing.T) {
 	}
 }
 
+// TestAStaleAddressInTheDNSIsNamedAsTheObstacle, although enough nodes wait.
+func TestAStaleAddressInTheDNSIsNamedAsTheObstacle(t *testing.T) {
+	plan, away := Plan{Self: "a", Hostname: "mq", Size: 1}, answer{err: &net.OpError{Op: "dial", Err: errors.New("refused")}}
+	if v := plan.decide(authority.Waiting{Node: "a", Seed: "a"}, []answer{away}); !strings.Contains(v.Wait, "every address of mq has to answer") {
+		t.Errorf("%+v", v)
+	}
+}
+
 // TestNodesInTheDNS agree on one seed, once all are in it.
 func TestNodesInTheDNS(t *testing.T) {
 	var records []netip.Addr

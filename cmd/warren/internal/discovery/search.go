@@ -200,6 +200,9 @@ func (p *Plan) decide(self authority.Waiting, answers []answer) (v Verdict) {
 	if self.Seed == self.Node && !doubt && len(waiting) >= p.Size {
 		return Verdict{Begin: true}
 	}
+	if p.Hostname != "" && slices.ContainsFunc(answers, func(a answer) bool { return absent(a.err) }) {
+		reasons = append(reasons, "every address of "+p.Hostname+" has to answer: start that node, or take its address out of the DNS")
+	}
 	if p.Unlisted {
 		reasons = append(reasons, p.Self+" is not in the list: list every node by the name that it has (node_name, RABBITMQ_NODENAME)")
 	}
