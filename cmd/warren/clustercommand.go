@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/discovery"
+	"github.com/warrenmq/warren/cmd/warren/internal/owner"
 	"github.com/warrenmq/warren/store"
 )
 
@@ -46,7 +48,15 @@ func clusterCommand(args []string, out io.Writer) error {
 	if err := c.parse(args[1:]); err != nil {
 		return err
 	}
-	switch command := args[0]; {
+	err := c.run(args[0])
+	if dir := c.values.Text("data_dir"); mayExist(dir) {
+		err = cmp.Or(err, owner.GiveBack(dir)) // under sudo, or docker exec
+	}
+	return err
+}
+
+func (c *clusterCall) run(command string) error {
+	switch {
 	case command == "init" && len(c.args) == 0:
 		return c.init()
 	case command == "token" && len(c.args) == 0:

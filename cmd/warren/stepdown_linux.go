@@ -3,11 +3,12 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/user"
 	"strconv"
 	"syscall"
+
+	"github.com/warrenmq/warren/cmd/warren/internal/owner"
 )
 
 // imageUser is the user that runs the broker in a container that was started as root.
@@ -30,7 +31,7 @@ func stepDown(args []string) error {
 		return err
 	}
 	if args[0] == "rabbitmq-server" {
-		if err := chownTree(dir, uid, gid); err != nil {
+		if err := owner.Set(dir, uid, gid); err != nil {
 			fmt.Fprintln(os.Stderr, "warren:", err) // the broker reports what it cannot write
 		}
 	}
@@ -42,26 +43,4 @@ func stepDown(args []string) error {
 		return err
 	}
 	return syscall.Exec(self, append([]string{os.Args[0]}, args...), os.Environ()) //nolint:gosec // it is this program
-}
-
-// chownTree changes the owner of a directory and everything in it, without following links.
-func chownTree(dir string, uid, gid int) error {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = root.Close() }()
-	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		info, err := entry.Info()
-		if err != nil {
-			return err
-		}
-		if of, is := info.Sys().(*syscall.Stat_t); is && int(of.Uid) == uid {
-			return nil
-		}
-		return root.Lchown(path, uid, gid)
-	})
 }

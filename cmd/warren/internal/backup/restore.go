@@ -13,6 +13,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/cluster/raftlog"
+	"github.com/warrenmq/warren/cmd/warren/internal/owner"
 	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/keys"
@@ -114,8 +115,8 @@ func prepare(dir string) (made bool, err error) {
 
 // finish marks the directory as complete. A directory that already existed keeps its owner, even if root fills it.
 func finish(dir string, made bool) error {
-	if !made && os.Geteuid() == 0 {
-		if err := giveToOwner(dir); err != nil {
+	if !made {
+		if err := owner.GiveBack(dir); err != nil {
 			return err
 		}
 	}
@@ -123,31 +124,6 @@ func finish(dir string, made bool) error {
 		return err
 	}
 	return store.SyncDir(dir)
-}
-
-// giveToOwner makes a directory's owner the owner of everything in it.
-func giveToOwner(dir string) error {
-	dir, err := filepath.EvalSymlinks(dir) // WalkDir follows no link
-	if err != nil {
-		return err
-	}
-	info, err := os.Stat(dir)
-	if err != nil {
-		return err
-	}
-	uid, gid, known := ownerOf(info)
-	if !known {
-		return nil
-	}
-	return filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if entry.Name() == lostAndFound && entry.IsDir() {
-			return filepath.SkipDir
-		}
-		return os.Lchown(path, uid, gid) //nolint:gosec // nobody else has the directory yet
-	})
 }
 
 // giveUp removes what was restored. The marker file goes last, and stays if anything else does.

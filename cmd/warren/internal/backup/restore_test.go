@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -38,23 +37,5 @@ func TestARestoreTakesNoMoreRoomThanItSays(t *testing.T) {
 	}
 	if most > RestoreBytes {
 		t.Errorf("it took %d bytes beside those of the backup", most)
-	}
-}
-
-func TestARestoreThroughALinkBelongsToTheDirectorysOwner(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can give files away")
-	}
-	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
-	file := filepath.Join(dir, "restored")
-	if err := errors.Join(os.Symlink(dir, link), os.WriteFile(file, nil, 0o600), os.Chown(dir, 999, 998), giveToOwner(link)); err != nil {
-		t.Fatal(err)
-	}
-	info, err := os.Stat(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if uid, gid, _ := ownerOf(info); uid != 999 || gid != 998 {
-		t.Errorf("the file belongs to %d:%d", uid, gid)
 	}
 }
