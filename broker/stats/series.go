@@ -50,9 +50,18 @@ func NewCounterTable[K comparable](long bool) *Table[K] {
 
 // series holds the samples of one object, oldest first. A stretch without change is two samples: its first and its last.
 type series struct {
-	rows  []row
+	older packedRows
+	rows  []row  // the newest two, which most questions are about
 	round uint64 // in which it was last sampled
 	cut   bool   // older samples were dropped
+}
+
+func (s *series) add(r row) {
+	if len(s.rows) == 2 {
+		s.older.push(s.rows[0])
+		s.rows = slices.Delete(s.rows, 0, 1)
+	}
+	s.rows = append(s.rows, r)
 }
 
 // row is the values of an object at one time.
@@ -93,11 +102,11 @@ func (t *Table[K]) push(s *series, values []int64) {
 		if !slices.Equal(t.latest, values) {
 			t.latest = slices.Clone(values)
 		}
-		s.rows = append(s.rows, row{t.nowMs, t.latest})
+		s.add(row{t.nowMs, t.latest})
 	case endsUnchanged(s.rows):
 		s.rows[n-1].ms = t.nowMs
 	default:
-		s.rows = append(s.rows, row{t.nowMs, s.rows[n-1].values})
+		s.add(row{t.nowMs, s.rows[n-1].values})
 	}
 }
 
@@ -110,34 +119,20 @@ func endsUnchanged(rows []row) bool {
 func (t *Table[K]) trim(s *series, now int64, keep int) {
 	oldest := now - detailMs - intervalMs
 	if t.long {
-		s.thin(oldest)
+		s.older.thin(oldest)
 		oldest = now - dayMs
 	}
-	drop := 0
-	for drop < len(s.rows)-2 && (s.rows[drop+1].ms < oldest || len(s.rows)-drop > keep) {
-		drop++
-	}
-	s.cut = s.cut || drop > 0
-	s.rows = slices.Delete(s.rows, 0, drop)
-}
-
-// thin looks at the newest three samples older than before, and drops the middle one if they span at most a minute.
-func (s *series) thin(before int64) {
-	for i := len(s.rows) - 3; i >= 0; i-- {
-		if s.rows[i+2].ms < before {
-			if s.rows[i+2].ms-s.rows[i].ms <= coarseMs {
-				s.rows = slices.Delete(s.rows, i+1, i+2)
-			}
-			return
-		}
+	if s.older.trim(oldest, s.rows[0].ms, keep-len(s.rows)) {
+		s.cut = true
 	}
 }
 
 // View is a snapshot of the history of one object.
 type View struct {
-	rows []row
-	now  int64 // time of the table's last sample
-	cut  bool  // older samples were dropped
+	older packedRows
+	rows  []row
+	now   int64 // time of the table's last sample
+	cut   bool  // older samples were dropped
 }
 
 // View returns the history of an object, an empty one if there is none.
@@ -145,7 +140,7 @@ func (t *Table[K]) View(key K) View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := t.borrow(key)
-	v.rows = slices.Clone(v.rows)
+	v.older.bytes, v.rows = slices.Clone(v.older.bytes), slices.Clone(v.rows)
 	return v
 }
 
@@ -159,7 +154,7 @@ func (t *Table[K]) Read(f func(view func(K) View)) {
 // borrow returns a View that is valid while the table is locked.
 func (t *Table[K]) borrow(key K) View {
 	if s := t.series[key]; s != nil {
-		return View{rows: s.rows, now: t.nowMs, cut: s.cut}
+		return View{older: s.older, rows: s.rows, now: t.nowMs, cut: s.cut}
 	}
 	return View{now: t.nowMs}
 }
@@ -183,16 +178,33 @@ func (v View) IdleSince() int64 {
 	return v.Last()
 }
 
-// At returns number i as it was at a time; ok is false if that is not known.
-func (v View) At(i int, ms int64) (value int64, ok bool) {
-	at, exact := slices.BinarySearchFunc(v.rows, ms, func(r row, ms int64) int { return cmp.Compare(r.ms, ms) })
+// Newest returns number i of the newest sample; 0 if there is none.
+func (v View) Newest(i int) int64 {
+	if v.Empty() {
+		return 0
+	}
+	return v.rows[len(v.rows)-1].values[i]
+}
+
+// column returns number i of all samples, oldest first.
+func (v View) column(i int) []Sample {
+	list := v.older.appendColumn(make([]Sample, 0, int(v.older.count)+len(v.rows)), i)
+	for _, r := range v.rows {
+		list = append(list, Sample{Value: r.values[i], Time: r.ms})
+	}
+	return list
+}
+
+// valueAt returns the number of a column as it was at a time; ok is false if that is not known.
+func valueAt(column []Sample, ms int64) (value int64, ok bool) {
+	at, exact := slices.BinarySearchFunc(column, ms, func(s Sample, ms int64) int { return cmp.Compare(s.Time, ms) })
 	if !exact {
 		at--
 	}
 	if at < 0 {
 		return 0, false
 	}
-	return v.rows[at].values[i], true
+	return column[at].Value, true
 }
 
 // Rate returns the change of number i per second, as of the newest sample.
@@ -227,14 +239,14 @@ func (v View) Samples(i int, age, step time.Duration) []Sample {
 	if stepMs <= 0 || v.now == 0 {
 		return list
 	}
-	end := v.now / stepMs * stepMs
+	column, end := v.column(i), v.now/stepMs*stepMs
 	for ms := end; ms >= end-age.Milliseconds() && len(list) < samplesGiven; ms -= stepMs {
-		value, known := v.At(i, ms+intervalMs-1) // samples are taken once per interval, but not at round times
+		value, known := valueAt(column, ms+intervalMs-1) // samples are taken once per interval, but not at round times
 		if !known && len(list) >= samplesMade {
 			break
 		}
 		if !known && v.cut {
-			value = v.rows[0].values[i]
+			value = column[0].Value
 		}
 		list = append(list, Sample{Value: value, Time: ms})
 	}

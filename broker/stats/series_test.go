@@ -1,6 +1,8 @@
 package stats
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -42,8 +44,8 @@ func TestRates(t *testing.T) {
 		c.tick(60)
 	}
 	v := c.View("x")
-	if v.Rate(0) != 0 || len(v.rows) > 4 {
-		t.Errorf("rate %v, %d samples of a stretch without change", v.Rate(0), len(v.rows))
+	if v.Rate(0) != 0 || len(v.column(0)) > 4 {
+		t.Errorf("rate %v, %d samples of a stretch without change", v.Rate(0), len(v.column(0)))
 	}
 	if since := v.IdleSince(); since > 3*intervalMs {
 		t.Errorf("idle since %d", since)
@@ -101,8 +103,8 @@ func TestHistoryIsBounded(t *testing.T) {
 		if long {
 			span, most = dayMs, 130+dayMs/coarseMs*2+10
 		}
-		if got := v.Last() - v.rows[0].ms; got < span-coarseMs || got > span+2*coarseMs || len(v.rows) > most {
-			t.Errorf("long %v: %d s in %d samples", long, got/1000, len(v.rows))
+		if got := v.Last() - v.column(0)[0].Time; got < span-coarseMs || got > span+2*coarseMs || len(v.column(0)) > most {
+			t.Errorf("long %v: %d s in %d samples", long, got/1000, len(v.column(0)))
 		}
 	}
 }
@@ -118,7 +120,7 @@ func TestWhatIsGoneIsForgotten(t *testing.T) {
 			}
 		})
 	}
-	if n := len(table.View(7).rows); n > 10 || n < 2 {
+	if n := len(table.View(7).column(0)); n > 10 || n < 2 {
 		t.Errorf("%d samples each", n)
 	}
 	table.Sample(0, func(func(int, []int64)) {})
@@ -159,7 +161,7 @@ func TestThingsThatWereAlike(t *testing.T) {
 	}
 	for round, things := range rounds {
 		for thing, want := range things {
-			if got, _ := table.View(thing).At(0, int64(round)*intervalMs); got != want {
+			if got, _ := valueAt(table.View(thing).column(0), int64(round)*intervalMs); got != want {
 				t.Errorf("thing %d in round %d: %d, want %d", thing, round, got, want)
 			}
 		}
@@ -173,5 +175,53 @@ func TestMissedSamplesDoNotRaiseARate(t *testing.T) {
 	c.tick(200)
 	if rate := c.View("x").Rate(0); rate != 10 {
 		t.Errorf("rate %v, want 10", rate)
+	}
+}
+
+// TestEverySampleComesBack as it was recorded, whatever its size: each of the last ten minutes, and of a long table one a minute before that.
+func TestEverySampleComesBack(t *testing.T) {
+	const began, width = 1_800_000_000_000, 40
+	for _, long := range []bool{false, true} {
+		table, random := NewTable[int](long), rand.New(rand.NewPCG(1, 2))
+		values, truth := make([]int64, width), map[int64][]int64{}
+		for now := int64(began); now < began+dayMs+dayMs/4; now += intervalMs {
+			if now/dayMs%2 == 0 || random.IntN(3) == 0 {
+				values[random.IntN(width)] = int64(random.Uint64()) >> random.IntN(64)
+			}
+			truth[now] = slices.Clone(values)
+			table.Sample(now, func(record func(int, []int64)) { record(0, values) })
+			if random.IntN(300) == 0 {
+				checkHistory(t, table.View(0), random.IntN(width), truth, long)
+			}
+		}
+	}
+}
+
+func checkHistory(t *testing.T, v View, i int, truth map[int64][]int64, long bool) {
+	t.Helper()
+	column, span := v.column(i), int64(detailMs)
+	if long {
+		span = dayMs
+	}
+	for ms := v.Last(); truth[ms] != nil && ms >= v.Last()-span; ms -= intervalMs {
+		got, known := valueAt(column, ms)
+		right := got == truth[ms][i]
+		for back := ms; !right && ms < v.Last()-detailMs && back > ms-coarseMs; back -= intervalMs {
+			right = truth[back] != nil && got == truth[back][i]
+		}
+		if !known || !right {
+			t.Fatalf("long %v: number %d is %d (known: %v) %d s ago, and was %d", long, i, got, known, (v.Last()-ms)/1000, truth[ms][i])
+		}
+	}
+}
+
+// TestABusyObjectHasASmallHistory: thousands of queues, channels and connections have one each.
+func TestABusyObjectHasASmallHistory(t *testing.T) {
+	c := &clock{Table: NewTable[string](false), now: 1_800_000_000_000}
+	for i := range int64(1000) {
+		c.tick(i * 1000)
+	}
+	if size := cap(c.series["x"].older.bytes); size > 2048 {
+		t.Errorf("ten minutes of two numbers take %d bytes", size)
 	}
 }

@@ -79,8 +79,7 @@ func add(o api.Object, name string, n any, v stats.View, s span, at ...int) {
 // addSampled adds the latest samples of numbers, which start at index base in the view.
 func addSampled(o api.Object, names []string, v stats.View, s span, base int) {
 	for i, name := range names {
-		n, _ := v.At(base+i, v.Last())
-		add(o, name, n, v, s, base+i)
+		add(o, name, v.Newest(base+i), v, s, base+i)
 	}
 }
 
