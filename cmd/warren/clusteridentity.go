@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/url"
 	"path/filepath"
@@ -45,6 +46,8 @@ func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err e
 	switch i, err = authority.Open(dir.Files()); {
 	case errors.Is(err, authority.ErrNone) && !mayExist(dir.NodeFile()):
 		return nil, false, nil
+	case errors.Is(err, fs.ErrPermission):
+		return nil, false, fmt.Errorf("%w: give %s to the user that the broker runs as (chown -R)", err, dir)
 	case err != nil:
 		return nil, false, fmt.Errorf("%w: put it back, or run warren cluster join with a new token", err)
 	}
