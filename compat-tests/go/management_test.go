@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -142,6 +143,45 @@ func TestManagementPublishesAndGets(t *testing.T) {
 	message["properties"] = object{"expiration": "soon"}
 	if r := m.must(http.StatusBadRequest, post, "/exchanges/"+inPath+"/amq.default/publish", message); !strings.Contains(r.raw, "406 PRECONDITION_FAILED - invalid expiration 'soon'") {
 		t.Errorf("a bad expiration: %s", r.raw)
+	}
+}
+
+// TestManagementGetsByOddCounts: a fraction is cut off, and a negative count shows all messages.
+func TestManagementGetsByOddCounts(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	vhost, inPath := m.vhost()
+	c := m.enter(vhost)
+	m.must(created, put, "/queues/"+inPath+"/q", object{"durable": true})
+	c.fill("q", numbered(4)...)
+	get := func(status int, count any) int {
+		t.Helper()
+		c.waitReady("q", 4)
+		got, _ := m.must(status, post, "/queues/"+inPath+"/q/get", object{"count": count, "ackmode": "ack_requeue_true", "encoding": "auto"}).body.([]any)
+		return len(got)
+	}
+	for count, want := range map[any]int{0: 0, 0.5: 0, -0.5: 0, 2.9: 2, "3": 3, -1: 4, "-5": 4} {
+		equal(t, fmt.Sprintf("messages for a count of %#v", count), get(http.StatusOK, count), want)
+	}
+	for _, count := range []any{"", "1.5", " 2", true, nil} {
+		get(http.StatusBadRequest, count)
+	}
+}
+
+// TestManagementShowsAnUnusedQueueAsIdle, which is how scripts find queues to delete.
+func TestManagementShowsAnUnusedQueueAsIdle(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	_, inPath := m.vhost()
+	before := time.Now().Add(-time.Second)
+	m.must(created, put, "/queues/"+inPath+"/q", object{"durable": true})
+	var since string
+	connect(t).eventually("the queue is idle", func() bool {
+		since, _ = follow(m.get("/queues/"+inPath+"/q"), "idle_since").(string)
+		return since != ""
+	})
+	if at, err := time.Parse(time.RFC3339, since); err != nil || at.Before(before) {
+		t.Errorf("declared at %v, and idle since %s: %v", before, since, err)
 	}
 }
 

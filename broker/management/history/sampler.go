@@ -39,6 +39,7 @@ type Sampler struct {
 	vhostLengths *stats.Table[string]
 	confirms     *stats.Table[string] // histogram of confirm latency
 	pruned       atomic.Int64         // revision of the metadata at the last prune
+	declared     declarations
 
 	askShare     *cluster.Question[shareAsked, Share]
 	askVHosts    *cluster.Question[namesAsked, []api.Object]
@@ -113,8 +114,11 @@ func (s *Sampler) tidy(ctx context.Context) {
 
 // Sample records the current value of all statistics.
 func (s *Sampler) Sample(ctx context.Context) {
-	now := s.self.Clock()
+	revision, now := s.self.Editor.Catalog().Revision, s.self.Clock()
 	s.tidy(ctx)
+	if s.declared.note(revision, now) {
+		s.declared.prune(s.self.AllQueues())
+	}
 	if all, whole := s.queueNumbers(ctx); whole {
 		s.held = [lengths]int64{}
 		byVHost := s.sampleQueues(now, all)

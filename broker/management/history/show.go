@@ -30,27 +30,31 @@ func (s *Sampler) AddConnection(o api.Object, i *session.Info, a Ages) {
 // AddChannel adds the message statistics of a channel.
 func (s *Sampler) AddChannel(o api.Object, session uint64, ch *session.ChannelInfo, a Ages) {
 	v := s.channels.View(channelKey{session, ch.Number})
-	s.addIdleSince(o, v)
+	s.addIdleSince(o, v.IdleSince())
 	if ch.Counts != (stats.Counts{}) {
 		o[messageStatsField] = messageStats(ch.Counts, v, a)
 	}
 }
 
 // AddQueue adds the rates of a queue's lengths, and its message statistics.
-func (s *Sampler) AddQueue(o api.Object, id uint64, st *queue.Stats, a Ages) {
-	v := s.queues.View(id)
+func (s *Sampler) AddQueue(o api.Object, q *topology.Queue, st *queue.Stats, a Ages) {
+	v := s.queues.View(q.ID)
 	for at, name := range lengthNames {
 		o[name+detailsSuffix] = details(v, a.lengths, at)
 	}
-	s.addIdleSince(o, v)
+	since := v.IdleSince()
+	if v.Empty() && *st == (queue.Stats{}) && q.Type == "classic" { // never used; RabbitMQ shows this for no other type
+		since = s.declared.firstSeen(q)
+	}
+	s.addIdleSince(o, since)
 	if c := QueueCounts(st); c != (stats.Counts{}) {
 		o[messageStatsField] = messageStatsAt(c, v, lengths, a, []stats.Kind{stats.Publish}, delivered)
 	}
 }
 
 // addIdleSince adds the time of the last activity, if that is at least one sampling interval ago.
-func (s *Sampler) addIdleSince(o api.Object, v stats.View) {
-	if since := v.IdleSince(); since > 0 && s.self.Clock()-since >= stats.Interval.Milliseconds() {
+func (s *Sampler) addIdleSince(o api.Object, since int64) {
+	if since > 0 && s.self.Clock()-since >= stats.Interval.Milliseconds() {
 		o["idle_since"] = time.UnixMilli(since).UTC().Format("2006-01-02T15:04:05.000+00:00")
 	}
 }

@@ -230,7 +230,7 @@ func addNumbers(o api.Object, fields []queueCounter, q *topology.Queue, i *queue
 func (s *API) addQueueStats(o api.Object, q *topology.Queue, n *queueNumbers, a history.Ages) {
 	i := &n.Info
 	addNumbers(o, queueCounters, q, i)
-	s.history.AddQueue(o, q.ID, &i.Stats, a)
+	s.history.AddQueue(o, q, &i.Stats, a)
 	o["reductions"], o["reductions_details"] = 0, api.Object{"rate": api.Float(0)}
 	switch q.Type {
 	case "stream":
