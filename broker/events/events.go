@@ -269,6 +269,9 @@ func (a *Announcer) publishChange(c *change) {
 		if _, classic := e.Fields.Get("owner_pid"); classic && e.Name == "queue.created" {
 			e.Fields = append(e.Fields, protocol.Field{Key: "leader", Value: a.Name}, protocol.Field{Key: "members", Value: protocol.Array{a.Name}})
 		}
+		if e.Name == "vhost.down" {
+			e.Fields = append(e.Fields, protocol.Field{Key: "node", Value: a.Name})
+		}
 		one := a.event(e.Name, c.by, c.atMs, e.Fields)
 		a.publish(&one)
 		if (i+1)%waitingMax == 0 {

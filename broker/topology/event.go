@@ -46,15 +46,23 @@ type transition struct {
 	queueType     string   // default for vhosts that specify none
 }
 
-// events returns the events for the ops of a transaction.
-func (t *transition) events(ops []meta.Op) (list []Event) {
+// events returns the events for the ops of a transaction. As in RabbitMQ, a deleted queue follows its bindings, and a deleted vhost all that
+// was in it.
+func (t *transition) events(ops []meta.Op) []Event {
+	var first, queues, vhosts []Event
 	for _, op := range ops {
 		section, names := splitKey(op.Key)
-		if tell := eventBuilders[section]; tell != nil {
-			list = append(list, tell(t, names, op.Value)...)
+		switch tell := eventBuilders[section]; {
+		case tell == nil:
+		case section == sectionQueue && op.Value == nil:
+			queues = append(queues, tell(t, names, nil)...)
+		case section == sectionVHost && op.Value == nil:
+			vhosts = append(vhosts, tell(t, names, nil)...)
+		default:
+			first = append(first, tell(t, names, op.Value)...)
 		}
 	}
-	return list
+	return append(append(first, queues...), vhosts...)
 }
 
 // churn counts the queues that the ops of a transaction create and delete.
@@ -110,7 +118,7 @@ func record[R any](value []byte) (r R) {
 func vhostEvents(t *transition, names []string, value []byte) []Event {
 	name := names[0]
 	if value == nil {
-		return one("vhost.deleted", field("name", name))
+		return t.vhostDeletion(name)
 	}
 	r, before := record[VHostRecord](value), t.before.VHost(name)
 	shown := protocol.Table{
@@ -129,6 +137,18 @@ func vhostEvents(t *transition, names []string, value []byte) []Event {
 		{"parameter.set", protocol.Table{field("component", ComponentLimits), field("name", "limits"), field("vhost", name), {Key: "value", Value: limitTable(r.Limits)}}},
 		{"vhost.limits.set", append(limitTable(r.Limits), field("name", "limits"), field("vhost", name))},
 	}
+}
+
+// vhostDeletion returns the events for a deleted vhost. Its limits are part of its record, and a parameter in RabbitMQ.
+func (t *transition) vhostDeletion(name string) (list []Event) {
+	if before := t.before.VHost(name); before != nil && len(before.Limits) > 0 {
+		list = []Event{
+			{"parameter.cleared", protocol.Table{field("component", ComponentLimits), field("name", "limits"), field("vhost", name)}},
+			{"vhost.limits.cleared", protocol.Table{field("name", "limits"), field("vhost", name)}},
+		}
+	}
+	return append(list, Event{"vhost.deleted", protocol.Table{field("name", name)}},
+		Event{"vhost.down", protocol.Table{field("name", name), field(ActorField, internalUser)}})
 }
 
 func userEvents(t *transition, names []string, value []byte) []Event {

@@ -290,3 +290,33 @@ func TestFirehoseShowsTheHeadersThatADeliveryGets(t *testing.T) {
 	c.next(c.consumeWith("s", "", false, amqp.Table{"x-stream-offset": "first"}))
 	equal(t, "offset", traced("x-stream-offset"), any(int64(0)))
 }
+
+// Whoever mirrors the topology by events hears of a queue's end after that of its bindings, and of a vhost's after all that was in it.
+func TestEventsOfDeletionsInOrder(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	c := connect(t)
+	c.since4()
+	events := c.listen("amq.rabbitmq.event", "#")
+	vhost, inPath := m.vhost()
+	m.must(http.StatusNoContent, put, "/vhost-limits/"+inPath+"/max-queues", object{"value": 9})
+	for _, name := range []string{"first", "second"} {
+		m.must(created, put, "/queues/"+inPath+"/"+name, object{"durable": true})
+		m.must(created, post, "/bindings/"+inPath+"/e/amq.direct/q/"+name, object{"routing_key": "k"})
+	}
+	m.must(http.StatusNoContent, remove, "/queues/"+inPath+"/first", nil)
+	m.must(http.StatusNoContent, remove, "/vhosts/"+inPath, nil)
+	wanted := strings.Fields("binding.deleted queue.deleted binding.deleted queue.deleted parameter.cleared vhost.limits.cleared vhost.deleted vhost.down")
+	var told []string
+	var d amqp.Delivery
+	for !slices.Contains(told, "vhost.down") {
+		if d = c.next(events); (d.Headers["vhost"] == vhost || d.Headers["name"] == vhost) && slices.Contains(wanted, d.RoutingKey) {
+			told = append(told, d.RoutingKey)
+		}
+	}
+	equal(t, "events", told, wanted)
+	equal(t, "who stops the vhost", d.Headers["user_who_performed_action"], any("rmq-internal"))
+	if node, _ := d.Headers["node"].(string); !strings.Contains(node, "@") {
+		t.Errorf("the vhost is down on %v", d.Headers["node"])
+	}
+}
