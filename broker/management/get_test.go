@@ -64,21 +64,3 @@ func TestAGetShowsWhatItHasRemoved(t *testing.T) {
 		}
 	}
 }
-
-// TestANegativeCountRemovesNothing: it stands for all messages, and is easily sent by mistake.
-func TestANegativeCountRemovesNothing(t *testing.T) {
-	w := newWorld(t)
-	w.do(201, "PUT", "/queues/%2F/q", "")
-	w.send(w.client("guest", "/"), "q", 3, nil)
-	for _, count := range []string{`-1`, `"-1"`, `-1.5`, `-2147483648`} {
-		for _, mode := range []string{"ack_requeue_false", "reject_requeue_false"} {
-			r := w.do(400, "POST", "/queues/%2F/q/get", `{"encoding":"auto","count":`+count+`,"ackmode":"`+mode+`"}`)
-			if !strings.Contains(r.body, "would remove all messages") {
-				t.Errorf("%s of %s: %s", mode, count, r.body)
-			}
-		}
-	}
-	if left := fmt.Sprint(bodies(w.get("/queues/%2F/q/messages"))); left != "[0 1 2]" {
-		t.Errorf("%s are left", left)
-	}
-}

@@ -54,16 +54,19 @@ func (q *request) getMessages() (*api.Answer, error) {
 	if refusal := one.Locked(topology.Owner{}); refusal != nil {
 		return nil, api.BadRequest(fmt.Sprintf("%d %s - %s", refusal.Code, protocol.Name(refusal.Code), refusal.Text))
 	}
-	count, err := countOf(body["count"], mode)
+	count, err := api.Lenient(body["count"])
 	if err != nil {
 		return nil, err
+	}
+	if count < 0 { // as in RabbitMQ: all messages
+		count = messagesMax
 	}
 	c, err := q.dialAsClient(one.VHost)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	t := getBatch{request: q, conn: c, mode: mode, count: count, truncate: truncate}
+	t := getBatch{request: q, conn: c, mode: mode, count: min(count, messagesMax), truncate: truncate}
 	if err := t.take(one.Name); err != nil {
 		return nil, mayNotRead(err)
 	}
@@ -72,20 +75,6 @@ func (q *request) getMessages() (*api.Answer, error) {
 	})
 	list.Large = t.claimed
 	return api.OK(list)
-}
-
-// countOf returns how many messages a request may fetch. A negative count means all, as in RabbitMQ, but must not empty a queue by mistake.
-func countOf(value any, mode string) (int64, error) {
-	count, err := api.Lenient(value)
-	switch {
-	case err != nil:
-		return 0, err
-	case count >= 0:
-		return min(count, messagesMax), nil
-	case removes(mode):
-		return 0, api.BadRequest(fmt.Sprintf("A count of %v with %s would remove all messages. Give the number of messages to remove.", value, mode))
-	}
-	return messagesMax, nil
 }
 
 // mayNotRead distinguishes a missing permission from other channel errors.
@@ -155,7 +144,7 @@ func (t *getBatch) take(queue string) error {
 	if ctx.Err() != nil {
 		failure = errGone
 	}
-	if failure == nil && removes(t.mode) {
+	if failure == nil && t.removes() {
 		failure = t.BeginHandover()
 	}
 	if failure != nil {
@@ -164,8 +153,8 @@ func (t *getBatch) take(queue string) error {
 	return cmp.Or(t.settle(), failure)
 }
 
-// removes reports whether a mode takes the messages out of their queue for good.
-func removes(mode string) bool { return strings.HasSuffix(mode, "requeue_false") }
+// removes reports whether the mode takes the messages out of their queue for good.
+func (t *getBatch) removes() bool { return strings.HasSuffix(t.mode, "requeue_false") }
 
 // claimMemory accounts for the next message. Once the response exceeds api.Small, it claims the memory that the rest may need.
 func (t *getBatch) claimMemory(size uint64) error {
@@ -175,7 +164,7 @@ func (t *getBatch) claimMemory(size uint64) error {
 	t.claimed = true
 	further := uint64(t.count-int64(len(t.all))-1) * t.MessageMax()
 	within := api.AnswerTime
-	if removes(t.mode) { // a write timeout would lose the messages
+	if t.removes() { // a write timeout would lose the messages
 		within = api.WriteTime
 	}
 	return t.ClaimAnswer(int64(api.Copies*size+min(further, messageBytesMax)), within)
@@ -193,8 +182,8 @@ func (t *getBatch) settle() error {
 		return t.conn.Send(1, &protocol.BasicNack{DeliveryTag: last, Multiple: true, Requeue: true})
 	}
 	for i := range t.all {
-		switch err := t.conn.Send(1, &protocol.BasicReject{DeliveryTag: t.all[i].head.DeliveryTag, Requeue: !removes(t.mode)}); {
-		case err != nil && i > 0 && removes(t.mode):
+		switch err := t.conn.Send(1, &protocol.BasicReject{DeliveryTag: t.all[i].head.DeliveryTag, Requeue: !t.removes()}); {
+		case err != nil && i > 0 && t.removes():
 			t.all = t.all[:i]
 			return nil
 		case err != nil:
