@@ -63,7 +63,7 @@ func (s *Store) checkpoint(dir string, further []string) error {
 
 // copyTo returns when the copy is on the disk.
 func (s *Store) copyTo(dir string, further []string) error {
-	if err := s.checkIdleLog(); err != nil {
+	if err := s.SaveLostLog(); err != nil {
 		return err
 	}
 	var err error

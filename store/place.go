@@ -79,8 +79,8 @@ func (s *Store) flushIfLogLost() error {
 	return nil
 }
 
-// checkIdleLog is flushIfLogLost for when no write has just checked the log file.
-func (s *Store) checkIdleLog() error {
+// SaveLostLog writes the content of the write-ahead log to tables if its file was removed or truncated, without waiting for the next write.
+func (s *Store) SaveLostLog() error {
 	if s.readOnly {
 		return nil
 	}

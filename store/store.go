@@ -395,7 +395,7 @@ func (s *Store) shortenLog() error {
 	case s.readOnly || s.failure.failed.Load():
 		return nil
 	case s.DB.Metrics().WAL.Size <= replayMax, !s.mayCompact(s.disk.free()):
-		return s.checkIdleLog()
+		return s.SaveLostLog()
 	}
 	return s.DB.Flush()
 }

@@ -130,6 +130,7 @@ func (s *Source) Take(name string) (shown Shown, err error) {
 		if t.at != nil {
 			return errors.New("it was taken before")
 		}
+		_ = s.Store.SaveLostLog() // the next write reports the error; a backup is all the more needed then
 		t.at = s.Store.Snapshot()
 		shown.Node, shown.Format, shown.AllAlive = s.Node, s.Store.Format(), s.AllAlive != nil && s.AllAlive()
 		var err error
