@@ -1,6 +1,6 @@
 // Definitions up and down, settings, and features that can be switched.
 
-import { fetchFile, get, path, send } from './api.js';
+import { fetchFile, get, path, Refusal, send } from './api.js';
 import { ask, attempt, note } from './dialog.js';
 import { save } from './download.js';
 import { counted, visible } from './format.js';
@@ -32,9 +32,9 @@ export const definitions = {
         button('Import definitions …', () => ask({
           title: `Import definitions into ${what}`, verb: 'Import', fields: [{ name: 'file', label: 'File', kind: 'file', required: true }],
           run: async ({ file }) => {
-            const there = summary(await textOf(file), Boolean(at.vhost));
-            await send('POST', where, file, { 'Content-Type': 'application/json' });
-            note(`Imported: ${there}.`);
+            const there = summary(listsOf(await textOf(file)), Boolean(at.vhost));
+            await handIn(where, file);
+            note(there);
           },
         }))),
     ];
@@ -47,23 +47,45 @@ async function textOf(file) {
   return new TextDecoder({ 0xff: 'utf-16le', 0xfe: 'utf-16be' }[data[0]] ?? 'utf-8').decode(data);
 }
 
-/** The lists that an import into one virtual host reads. */
-const ofVHost = ['parameters', 'policies', 'queues', 'exchanges', 'bindings'];
+/** The lists that an import into one virtual host reads, and those that an import into the broker does. */
+const ofVHost = ['parameters', 'policies', 'warren_policies', 'queues', 'exchanges', 'warren_vhost_limits', 'bindings'];
+const ofBroker = [...ofVHost, 'users', 'vhosts', 'permissions', 'global_parameters', 'topic_permissions', 'warren_topic_permissions', 'warren_user_limits'];
 
-/** What will be imported from a file of definitions. @param {string} text @param {boolean} intoOne into one virtual host */
-function summary(text, intoOne) {
-  /** @type {Json} */
-  let all;
+/** The lists of a file of definitions, with their names. @param {string} text @returns {[string, Json[]][]} */
+function listsOf(text) {
   try {
-    all = JSON.parse(text) ?? {};
+    return Object.entries(JSON.parse(text) ?? {}).filter(([, list]) => Array.isArray(list));
   } catch (error) {
     throw new RangeError(`The file is not JSON: ${/** @type {Error} */ (error).message}`);
   }
-  const lists = Object.entries(all).filter(([name, list]) => Array.isArray(list) && list.length > 0 && (!intoOne || ofVHost.includes(name)));
-  if (intoOne && new Set(lists.flatMap(([, list]) => list.map((/** @type {Json} */ o) => o?.vhost).filter(Boolean))).size > 1) {
+}
+
+/** What will be imported from a file, and what not. A file for another place is refused. @param {[string, Json[]][]} all @param {boolean} intoOne into one virtual host */
+function summary(all, intoOne) {
+  const read = intoOne ? ofVHost : ofBroker;
+  if (!all.some(([name]) => read.includes(name))) throw new RangeError(`The file has no definitions${intoOne ? ' of a virtual host' : ''}.`);
+  const filled = all.filter(([, list]) => list.length > 0);
+  const vhosts = new Set(filled.filter(([name]) => ofVHost.includes(name)).flatMap(([, list]) => list.map((o) => o?.vhost)).filter(Boolean));
+  if (intoOne && vhosts.size > 1) {
     throw new RangeError('The file has several virtual hosts, which would all be put into this one. Select all virtual hosts, and import it then.');
   }
-  return lists.map(([name, list]) => `${counted(list.length, name.replaceAll('_', ' ').replace(/ies$/, 'y').replace(/s$/, ''), name.replaceAll('_', ' '))}`).join(', ') || 'nothing';
+  const taken = filled.filter(([name]) => read.includes(name));
+  if (!intoOne && vhosts.size === 0 && taken.length > 0 && taken.every(([name]) => ofVHost.includes(name))) {
+    throw new RangeError('The file names no virtual host. Select the virtual host that it is for, and import it then.');
+  }
+  const counts = taken.map(([name, list]) => counted(list.length, name.replaceAll('_', ' ').replace(/ies$/, 'y').replace(/s$/, ''), name.replaceAll('_', ' ')));
+  const left = filled.filter(([name]) => !read.includes(name)).map(([name]) => visible(name));
+  return `Imported: ${counts.join(', ') || 'nothing'}.${left.length > 0 ? ` Left out: ${left.join(', ')}.` : ''}`;
+}
+
+/** Imports a file. The broker stops at what it refuses, and keeps the rest. @param {string} where @param {File} file */
+async function handIn(where, file) {
+  try {
+    await send('POST', where, file, { 'Content-Type': 'application/json' });
+  } catch (error) {
+    const begun = error instanceof Refusal && [400, 503].includes(error.status) && !error.message.startsWith('failed_to_parse_json');
+    throw begun ? new RangeError(`${error.message.replace(/\.$/, '')}. Other parts of the file may have been imported.`) : error;
+  }
 }
 
 /** @type {import('./place.js').Page} */

@@ -61,6 +61,7 @@ export function ask(question) {
       try {
         const values = fields.map((f) => [f.name, read(f, entered(made, f))]);
         const edited = values.filter((_, i) => JSON.stringify(entered(made, fields[i])) !== offered[i]);
+        for (const [, value] of values) if (value instanceof File) await mustBeReadable(value);
         await question.run(Object.fromEntries(values), Object.fromEntries(edited));
         dialog.close();
         resolve();
@@ -69,6 +70,7 @@ export function ask(question) {
         else note(`${question.title} ${explain(error)}`, true); // it was closed while the broker worked
       }
       button.disabled = false;
+      if (dialog.open && document.activeElement === document.body) button.focus(); // a disabled button loses it
     };
     made.oninput = () => choose(made, fields);
     choose(made, fields);
@@ -145,6 +147,15 @@ function read({ kind, label, least }, given) {
     throw new RangeError(`${label}: ${given.trim() || 'a blank'} is not a whole number${least === undefined ? '' : ` from ${least} on`}. Write digits, without a unit or a separator.`);
   }
   return numberOf(given);
+}
+
+/** A browser refuses a file that has changed since it was chosen. Sending it would look like a broker that does not answer. @param {File} file */
+async function mustBeReadable(file) {
+  try {
+    await file.slice(0, 1).arrayBuffer();
+  } catch {
+    throw new RangeError(`${visible(file.name)} has changed, or cannot be read. Choose it again.`);
+  }
 }
 
 /** Says for a moment what was done, or what was not. @param {string} text @param {boolean} [failed] */

@@ -5,7 +5,7 @@ export function save(name, content, type) {
   const url = URL.createObjectURL(new Blob([/** @type {BlobPart} */ (content)], { type }));
   const link = document.createElement('a');
   link.href = url;
-  link.download = name.replace(/[^\w.@-]+/g, '_').slice(0, 100);
+  link.download = name.replace(/[^\p{L}\p{M}\p{N}_.@-]+/gu, '_').slice(0, 100);
   link.click();
   setTimeout(() => URL.revokeObjectURL(url), 10000);
 }
