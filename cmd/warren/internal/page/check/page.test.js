@@ -254,7 +254,7 @@ does('users see what they may, and why the rest is missing', async ({ broker }) 
     await other.getByText(sees).first().waitFor();
     if (misses) await other.getByText(misses).waitFor();
     await other.goto(`${broker.page}#/users`);
-    await other.getByText('This is for users with the tag administrator').waitFor();
+    await other.getByText('This is for users with the tag administrator. ').waitFor();
     await other.context().close();
   }
 });

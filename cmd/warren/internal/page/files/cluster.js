@@ -26,7 +26,8 @@ export const cluster = {
   },
   view: ({ doctor, groups, name }, at) => [
     heading('Cluster', visible(name), null, may(at.user, 'administrator') && [
-      button('Rename', () => ask({ title: 'Name of the cluster', verb: 'Rename', fields: [{ name: 'name', label: 'Name', value: name, required: true }], run: (values) => send('PUT', 'cluster-name', values) }).then(at.refresh)),
+      button('Rename', () => ask({ title: 'Name of the cluster', verb: 'Rename', fields: [{ name: 'name', label: 'Name', kind: 'name', value: name, required: true }], run: (values) => send('PUT', 'cluster-name', values) })
+        .then(() => location.reload())), // the frame has the name too
       groups.length > 0 && button('Spread the leaders evenly', () => attempt(() => send('POST', 'rebalance/queues', {}), 'The leaders are being spread.'))]),
     section('Doctor', findings(doctor)),
     section('Groups', groups.length === 0 ? h('p', { class: 'empty' }, 'This node is alone: nothing is replicated.') : [
@@ -37,13 +38,19 @@ export const cluster = {
         { head: 'Leader', show: (g) => g.leader || tag('none', undefined, 'warn') },
         { head: 'Queues', number: true, show: (g) => count(g.queues) },
         { head: 'Members', show: (g) => g.members.map((/** @type {Json} */ m) => [tag(m.node, `${m.state}, ${counted(m.lag, 'entry', 'entries')} behind`, ['leader', 'follower'].includes(m.state) ? '' : 'warn'), ' ']) },
-        { head: '', show: (g) => may(at.user, 'administrator') && button('Move the leader', () => ask({
-          title: `Leader of group ${g.group}`, verb: 'Move it', fields: [{ name: 'node', label: 'To', kind: 'choice', choices: g.members.map((/** @type {Json} */ m) => m.node).filter((/** @type {string} */ n) => n !== g.leader) }],
-          run: ({ node }) => send('POST', path('warren', 'groups', g.group, 'leader', node)),
-        }).then(at.refresh)) },
+        { head: '', show: (g) => may(at.user, 'administrator') && followers(g).length > 0 && button('Move the leader', () => moveLeader(at, g)) },
       ], groups)]),
   ],
 };
+
+/** The nodes that can take over from a group's leader. @param {Json} g @returns {string[]} */
+const followers = (g) => g.members.filter((/** @type {Json} */ m) => m.state === 'follower').map((/** @type {Json} */ m) => m.node);
+
+/** @param {Place} at @param {Json} g */
+const moveLeader = (at, g) => ask({
+  title: `Leader of group ${g.group}`, verb: 'Move it', fields: [{ name: 'node', label: 'To', kind: 'choice', choices: followers(g) }],
+  run: ({ node }) => send('POST', path('warren', 'groups', g.group, 'leader', node)),
+}).then(at.refresh);
 
 /** @type {import('./place.js').Page} */
 export const node = {
@@ -58,6 +65,13 @@ export const node = {
     heading('Node', n.name, [n.running ? null : tag('down', undefined, 'warn'), n.being_drained && tag('drained', 'It leads nothing and has no clients', 'warn')], may(at.user, 'administrator') && [
       n.running && (n.being_drained ? button('Revive', () => attempt(() => send('POST', path('warren', 'nodes', n.name, 'revive')), 'It is as others again.').then(at.refresh)) : button('Drain', () => drain(at, n))),
       !n.running && button('Forget', () => forget(n), 'danger')]),
+    n.running ? figures(at, n, memory) : h('p', { class: 'empty' }, 'This node does not answer.'),
+  ],
+};
+
+/** @param {Place} at @param {Json} n @param {Json} memory */
+function figures(at, n, memory) {
+  return [
     h('div', { class: 'charts' }, chart('Memory', 'bytes', [['Used', 1, lengths(n.mem_used_details)]]), n.disk_free > 0 && chart('Free disk', 'bytes', [['Free', 3, lengths(n.disk_free_details)]])),
     rangeChoice(at),
     facts([
@@ -66,8 +80,8 @@ export const node = {
       ['Warren', n.warren_version], ['As RabbitMQ', n.rabbitmq_version], ['Process', n.os_pid], ['Data directory', n.db_dir], ['Settings from', n.config_files?.join(', ')], ['Log', n.log_files?.join(', ')],
       ['Memory is used for', pairs(Object.fromEntries(Object.entries(memory).filter(([, size]) => typeof size === 'number' && size > 0).map(([name, size]) => [name.replaceAll('_', ' '), bytes(/** @type {number} */ (size))])))],
     ]),
-  ],
-};
+  ];
+}
 
 /** @param {Place} at @param {Json} n */
 const drain = (at, n) => ask({

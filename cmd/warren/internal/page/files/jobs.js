@@ -3,7 +3,7 @@
 import { get, path, send } from './api.js';
 import { ask, attempt, note } from './dialog.js';
 import { count, counted, rate, time, visible } from './format.js';
-import { queueLink } from './place.js';
+import { may, queueLink } from './place.js';
 import { button, meter, stateOf, tag } from './parts.js';
 import { cut, table } from './table.js';
 import { h } from './tree.js';
@@ -14,10 +14,14 @@ import { h } from './tree.js';
  * @typedef {import('./table.js').Column} Column
  */
 
-/** Where messages can go. @type {[string, string][]} */
-const places = [
-  ['origin', 'Home: the queue in which each of them died'], ['exchange', 'The exchange that each of them came through'], ['queue', 'A queue'], ['other', 'An exchange'],
-];
+/** Where messages can go: each its own way, or all to a place that is named. @type {Record<string, [string, string][]>} */
+const places = {
+  own: [['origin', 'Home: the queue in which each of them died'], ['exchange', 'The exchange that each of them came through']],
+  named: [['queue', 'A queue'], ['other', 'An exchange']],
+};
+
+/** Whether a user may send each message its own way: a job cannot ask another back end for permissions. @param {import('./place.js').User} user */
+export const maySendHome = (user) => user.is_internal_user || may(user, 'administrator');
 
 /** @param {string} to @param {string} name @param {string} key */
 function target(to, name, key) {
@@ -73,8 +77,9 @@ export const move = async (at, q, which) => ask({
   title: `Move ${await countReady(q, which)} out of ${visible(q.name)}`, vhost: q.vhost, from: at, verb: 'Move',
   text: [which.match && h('p', null, h('code', null, visible(which.match))), h('p', null, 'Each stays here until its new queue has it. What consumers hold is not touched.')],
   fields: [
-    { name: 'to', label: 'To', kind: 'choice', choices: places }, { name: 'name', label: 'Name', required: true, only: ['to', ['queue', 'other']] },
-    { name: 'key', label: 'Routing key', hint: 'Empty: each message keeps its own.', only: ['to', ['other']] },
+    { name: 'to', label: 'To', kind: 'choice', choices: [...(maySendHome(at.user) ? places.own : []), ...places.named] },
+    { name: 'name', label: 'Name', required: true, only: ['to', ['queue', 'other']] },
+    { name: 'key', label: 'Routing key', hint: `Empty: each message keeps its own.${maySendHome(at.user) ? '' : ' For a topic exchange you must give one.'}`, only: ['to', ['other']] },
   ],
   run: ({ to, name, key }) => begin(q, which, target(to, name, key)),
 }).then(() => begun(at, 'The messages are on their way.'));

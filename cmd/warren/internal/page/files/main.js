@@ -23,6 +23,11 @@ let about = { vhosts: [], cluster: '', version: '' };
 /** @type {number | undefined} */
 let timer;
 let lost = false;
+/** How one logs in, as the broker said last. @type {import('./api.js').Json} */
+let how = {};
+
+/** How long a page waits for its data before it says so, in milliseconds. A node that is frozen or cut off gives no error. */
+const patience = 10000;
 
 const pause = () => Number(localStorage.getItem('refresh') ?? 5) * 1000;
 const vhost = () => (about.vhosts.includes(localStorage.getItem('vhost') ?? '') ? localStorage.getItem('vhost') ?? '' : '');
@@ -52,7 +57,7 @@ async function showLogin(/** @type {string} */ problem = '') {
   going?.abort();
   clearTimeout(timer);
   closeDialogs();
-  const how = await get('auth');
+  how = await get('auth').catch(() => how);
   document.title = 'Log in – Warren';
   const submit = async (/** @type {any} */ event) => {
     event.preventDefault();
@@ -63,7 +68,6 @@ async function showLogin(/** @type {string} */ problem = '') {
       await begin();
     } catch (error) {
       await showLogin(error instanceof Refusal && error.message === 'Not_Authorized' ? 'No user has this name and password.' : explain(error));
-      document.querySelector('input')?.focus();
     }
   };
   draw(app, h('main', { class: 'login' },
@@ -71,9 +75,21 @@ async function showLogin(/** @type {string} */ problem = '') {
     problem && h('p', { role: 'alert', class: 'problem' }, problem),
     how.oauth_enabled && issuerChoice(how),
     !(how.oauth_enabled && how.oauth_disable_basic_auth) && h('form', { onsubmit: submit },
-      h('label', null, 'User name', h('input', { name: 'user', autocomplete: 'username', required: true, autofocus: true, autocapitalize: 'none', spellcheck: 'false' })),
+      h('label', null, 'User name', h('input', { name: 'user', autocomplete: 'username', required: true, autocapitalize: 'none', spellcheck: 'false' })),
       h('label', null, 'Password', h('input', { name: 'password', type: 'password', autocomplete: 'current-password' })),
       h('button', { class: 'main' }, 'Log in'))));
+  document.querySelector('input')?.focus();
+}
+
+/** Logs out. Only the broker can take the session from the browser. */
+async function leave() {
+  try {
+    await logOut();
+  } catch (error) {
+    note(`${explain(error)} You are still logged in.`, true);
+    return;
+  }
+  await showLogin();
 }
 
 /** Learns of virtual hosts that have come or gone. */
@@ -128,6 +144,11 @@ async function move() {
 /** Asks for the data, shows them, and does so again after a while. @param {Place} at */
 async function look(at) {
   clearTimeout(timer);
+  const overdue = setTimeout(() => {
+    if (at.signal.aborted) return;
+    lost = true;
+    show(at);
+  }, patience);
   try {
     const page = at.state.page ??= await pageOf(at.path);
     at.state.data = page.needs && !may(at.user, page.needs) ? null : await page.load(at);
@@ -142,7 +163,9 @@ async function look(at) {
     }
     lost = error instanceof Silence;
     if (!lost) at.state.problem = explain(error);
-    if (error instanceof Refusal && error.status === 404) at.state.data = null; // what is gone has no buttons
+    if (error instanceof Refusal && [401, 404].includes(error.status)) at.state.data = null; // what is gone or forbidden has no buttons
+  } finally {
+    clearTimeout(overdue);
   }
   if (at.signal.aborted) return;
   show(at);
@@ -163,7 +186,7 @@ function show(at) {
     h('p', { id: 'lost', role: 'status', hidden: !lost }, lost ? 'The broker does not answer. What is shown is from before; it goes on by itself.' : ''),
     h('main', { id: 'main', tabindex: -1, key: at.path.join('/') },
       problem && h('p', { class: 'problem', role: 'alert' }, problem),
-      !allowed && h('p', { class: 'empty' }, `This is for users with the tag ${page.needs} or administrator. ${at.user.name} has ${at.user.tags.join(', ') || 'none'}.`),
+      !allowed && h('p', { class: 'empty' }, `This is for users with the tag ${[...new Set([page.needs, 'administrator'])].join(' or ')}. ${at.user.name} has ${at.user.tags.join(', ') || 'none'}.`),
       page && allowed && data !== undefined && data !== null && viewOf(page, at)));
   document.querySelector('main')?.removeAttribute('aria-busy');
 }
@@ -191,7 +214,7 @@ function header(at) {
       h('label', null, h('span', null, 'Refresh '), h('select', { value: String(pause() / 1000), onchange: (/** @type {any} */ event) => { localStorage.setItem('refresh', event.target.value); void at.refresh(); } },
         [['5', 'every 5 s'], ['30', 'every 30 s'], ['0', 'by hand']].map(([value, text]) => h('option', { value }, text)))),
       h('span', { class: 'user' }, at.user.name),
-      h('button', { type: 'button', onclick: async () => { await logOut(); await showLogin(); } }, 'Log out')),
+      h('button', { type: 'button', onclick: leave }, 'Log out')),
     h('nav', { 'aria-label': 'Pages' }, tabs.map((tab) => item([tab.title, tab.pages[0][1]], tab === here))),
     here.pages.length > 1 && h('nav', { class: 'sub', 'aria-label': here.title }, here.pages.filter(([title]) => title).map((page) => item(page, page[1] === (at.path[0] ?? '')))));
 }

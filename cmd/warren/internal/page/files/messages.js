@@ -3,7 +3,7 @@
 import { get, path, send } from './api.js';
 import { ask, closeDialogs, explain } from './dialog.js';
 import { bytes, count, counted, duration, time, visible } from './format.js';
-import { discard, move } from './jobs.js';
+import { discard, maySendHome, move } from './jobs.js';
 import { bringBack, saveMessages } from './messagefile.js';
 import { death, glimpse, show } from './message.js';
 import { link } from './place.js';
@@ -244,7 +244,7 @@ function deathTable(place, q, deaths, match) {
     { head: 'Because', show: (d) => reasons[d.reason] ?? d.reason },
     { head: 'Messages', number: true, show: (d) => count(d.count) },
     { head: 'First', show: (d) => time(d.first) }, { head: 'Last', show: (d) => time(d.last) },
-    { head: '', show: (d) => [button('Look at them', () => look(d)), button('Send them home …', () => move(place, q, group(d))),
+    { head: '', show: (d) => [button('Look at them', () => look(d)), button(maySendHome(place.user) ? 'Send them home …' : 'Move them …', () => move(place, q, group(d))),
       button('Delete …', () => discard(place, q, group(d)), 'danger')] },
   ], list);
 }

@@ -11,6 +11,7 @@ import { h } from './tree.js';
  * @typedef {object} User
  * @property {string} name
  * @property {string[]} tags
+ * @property {boolean} is_internal_user the permissions are the broker's own, not those of another back end
  *
  * @typedef {object} Place
  * @property {string[]} path the parts of the address

@@ -88,8 +88,8 @@ export const vhost = {
 
 /** How many keys there are, and how far the nodes are with the newest. @param {Json} key */
 function keys(key) {
-  const busy = key.nodes.filter((/** @type {Json} */ n) => !n.done);
-  return busy.length === 0 ? count(key.keys) : `${count(key.keys)}; messages are sealed with the newest on ${busy.map((/** @type {Json} */ n) => visible(n.node)).join(', ')}`;
+  const busy = key.nodes.filter((/** @type {Json} */ n) => !n.done).map((/** @type {Json} */ n) => `${visible(n.node)}${n.silent ? ' (does not answer)' : ''}`);
+  return busy.length === 0 ? count(key.keys) : `${count(key.keys)}; older ones may still be in use on ${busy.join(', ')}`;
 }
 
 /** @param {Json} v */
