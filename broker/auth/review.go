@@ -77,5 +77,6 @@ func (r *review) ask(work context.Context) (lost []Question) {
 			return lost
 		}
 	}
+	r.rights.dropUnusedKeys() // not while the back end is silent: they could not be had again
 	return lost
 }

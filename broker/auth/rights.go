@@ -44,6 +44,9 @@ type grant struct {
 // grantsMax bounds the grants cached for a connection. A full cache is cleared.
 const grantsMax = 4096
 
+// keysLasting is how many grants for routing keys a connection may keep without using them.
+const keysLasting = 64
+
 func newRights(a *Authority, who, may *Account) *rights {
 	r := &rights{authority: a, user: who.Name, keptTags: who.kept || may.kept, since: time.Now(), grants: map[Question]*grant{}}
 	r.who.Store(who)
@@ -89,6 +92,24 @@ func (r *rights) note(q Question, asked time.Time) {
 		clear(r.grants)
 	}
 	r.grants[q] = &grant{asked: asked}
+}
+
+// dropUnusedKeys drops the overdue grants for routing keys, if there are many: a publisher may use each key once.
+func (r *rights) dropUnusedKeys() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.grants) <= keysLasting {
+		return
+	}
+	now, kept := time.Now(), map[Question]*grant{} // a map does not shrink
+	for q, g := range r.grants {
+		if q.RoutingKey == "" || !r.authority.isOverdue(g, now) {
+			kept[q] = g
+		}
+	}
+	if len(r.grants)-len(kept) > keysLasting {
+		r.grants = kept
+	}
 }
 
 // remembers reports whether a grant is cached, and still is after the recheck of an overdue one.

@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"net"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -164,4 +165,40 @@ func TestAPublisherIsCheckedAgainOnceTheCachesAreCleared(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestGrantsForRoutingKeysEndWhenTheyAreNotUsed, if there are many, and the back end can be asked again.
+func TestGrantsForRoutingKeysEndWhenTheyAreNotUsed(t *testing.T) {
+	for _, c := range []struct {
+		keys, kept int
+		takes      time.Duration
+	}{{keysLasting, keysLasting, 0}, {1000, 1, 0}, {1000, 1000, time.Hour}} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGranting(t, 0)
+			publish := func(key int) bool {
+				return g.user.AuthorizeTopic(g.Catalog(), "/", topology.Write, "amq.topic", strconv.Itoa(key)) == nil
+			}
+			g.use("q")
+			for key := range c.keys {
+				publish(key)
+			}
+			time.Sleep(2 * defaultRemember)
+			publish(0)
+			g.takes.Store(int64(c.takes))
+			reviewed := make(chan struct{})
+			g.user.Review([]Question{{VHost: "/"}}, func([]Question) { close(reviewed) })
+			<-reviewed
+
+			g.takes.Store(int64(time.Hour)) // from now on only what is kept is allowed
+			kept := 0
+			for key := range c.keys {
+				if publish(key) {
+					kept++
+				}
+			}
+			if mayRead, _ := g.use("q"); kept != c.kept || !mayRead {
+				t.Errorf("%+v: %d keys are kept; the queue: %v", c, kept, mayRead)
+			}
+		})
+	}
 }

@@ -8,6 +8,7 @@ package dispatch
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/message"
@@ -36,6 +37,7 @@ type Publisher struct {
 	known  map[string]*cachedExchange
 	last   *cachedExchange
 	routes int
+	since  time.Time // when Age first found the caches large
 
 	counted []*cachedExchange // exchanges with unflushed counts
 
@@ -60,25 +62,49 @@ const (
 	routeQueues = 64
 )
 
+// Caches of more than routesLasting routes and exchanges are dropped after routesTime. So those of all sessions together grow with the rate of
+// messages, and not with the number of keys that were ever used.
+const (
+	routesLasting = 32
+	routesTime    = time.Second
+)
+
 // NewPublisher makes a Publisher for a user in a vhost.
 func NewPublisher(door *Door, principal topology.Actor, vhost string, catalog func() *topology.Catalog) *Publisher {
 	return &Publisher{Door: door, principal: principal, vhost: vhost, catalog: catalog}
 }
 
-// Forget invalidates the caches, for a principal whose permissions have changed.
-func (p *Publisher) Forget() { p.seen = nil }
+// Forget drops the caches, between two messages: for a principal whose permissions have changed, or to free their memory.
+func (p *Publisher) Forget() {
+	p.seen, p.known, p.last, p.routes, p.since = nil, nil, nil, 0, time.Time{}
+}
+
+// Large reports whether the caches hold more than a session may keep for good. Age has to be called then, also if nothing is published.
+func (p *Publisher) Large() bool { return p.routes+len(p.known) > routesLasting }
+
+// Age drops large caches when their time is over, between two messages.
+func (p *Publisher) Age(now time.Time) {
+	switch {
+	case !p.Large():
+	case p.since.IsZero():
+		p.since = now
+	case now.Sub(p.since) >= routesTime:
+		p.Forget()
+	}
+}
 
 // Rest releases outdated routes, between two messages. They keep their whole Catalog alive, and the next message may be months away.
 func (p *Publisher) Rest() {
 	if p.seen != p.catalog() {
-		p.seen, p.known, p.last = nil, nil, nil
+		p.Forget()
 	}
 }
 
 // Exchange finds the exchange to publish to. name is borrowed.
 func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) {
 	if c := p.catalog(); c != p.seen {
-		p.seen, p.known, p.last, p.routes = c, map[string]*cachedExchange{}, nil, 0
+		p.Forget()
+		p.seen, p.known = c, map[string]*cachedExchange{}
 	}
 	if p.last != nil && p.last.Name == string(name) {
 		return p.last.Exchange, nil

@@ -119,6 +119,7 @@ func (r *reader) waitForRoom() {
 		r.orderPassable(func(w *writer) { w.sendOnChannel0(&protocol.ConnectionBlocked{Reason: reason}) })
 	}
 	r.blocked.Store(true)
+	r.publisher.Forget() // the alarm may be waiting for this memory
 	if err := r.submitBurst(); err != nil {
 		return
 	}

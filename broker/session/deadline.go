@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/broker/message"
 )
 
-// idleTime is how long a connection without input keeps the read buffer that a burst has grown: at most this, and at least half of it.
+// idleTime is how long a connection without input keeps the read buffer, and the routes, that a burst has left: at most this, and at least half of it.
 const idleTime = 3 * time.Second
 
 // armDeadline sets the read deadline. It keeps one that is a little early; if that fires, it is set again.
@@ -18,7 +18,7 @@ func (r *reader) armDeadline(now time.Time) {
 	switch {
 	case r.bodies.claimed > 0:
 		due, r.armed = now.Add(bodyStall), false // regardless of the client's heartbeat
-	case r.in.oversized() && (due.IsZero() || due.Sub(now) > idleTime):
+	case (r.in.oversized() || r.publisher.Large()) && (due.IsZero() || due.Sub(now) > idleTime):
 		due, slack = now.Add(idleTime), idleTime/2
 	}
 	if early := due.Sub(r.deadline); r.armed && 0 <= early && early <= slack {

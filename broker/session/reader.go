@@ -228,6 +228,7 @@ func (r *reader) readMore() error {
 			r.refuseStalled()
 			return nil
 		}
+		r.publisher.Age(began)
 		r.armDeadline(began)
 		if r.closing.Load() {
 			return nil
