@@ -173,6 +173,9 @@ func (q *request) moveLeader() (*api.Answer, error) {
 	if err != nil || q.Nodes.Wanted()[group].Members == nil {
 		return nil, api.Missing(fmt.Sprintf("there is no group %s", q.Values["group"]))
 	}
+	if n.Drained {
+		return nil, api.BadRequest(fmt.Sprintf("node %s is drained, and leads nothing: revive it first", n.Name))
+	}
 	return api.Done(api.Wrong(q.Nodes.Transfer(q.Context(), group, n.ID)))
 }
 
