@@ -278,7 +278,7 @@ func (b *Broker) startGroups() error {
 	b.env.Store(env)
 	b.groups.env = &forward.Env{
 		Catalog: b.editor.Catalog, Groups: &b.groups, Inboxes: inboxes, Clock: c.systemTime, Logger: c.area("queue"),
-		Keys: b.keys, Reply: env.Replies.Reply,
+		Keys: b.keys, Reply: env.Replies.Reply, DiskRoom: b.roomForLetters,
 	}
 	if c.Cluster != nil && c.Cluster.Picture != nil {
 		b.groups.env.MayRoute = c.Cluster.Picture.Holds

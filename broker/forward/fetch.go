@@ -118,7 +118,7 @@ func (f *Forwarder) askGroup() {
 	if f.asking || len(f.line) == 0 {
 		return
 	}
-	left := f.load.left()
+	left := f.capacity()
 	if left == 0 || f.stale() {
 		f.watchLoad() // its timer also leads to the next attempt
 		return
@@ -139,6 +139,19 @@ func (f *Forwarder) askGroup() {
 	if err != nil {
 		f.env.Logger.Debug().Err(err).Msg("no dead letters can be fetched")
 	}
+}
+
+// diskShare is the fraction of the disk's room that a forwarder may have in flight. The room is shared with the forwarders of other groups,
+// and a letter is written once for each group that it goes to.
+const diskShare = 8
+
+// capacity returns how many more bytes may be in flight. A letter is a copy, whose original is freed later, or never if another queue has it
+// too. So on a disk that is all but full, letters wait in their outboxes.
+func (f *Forwarder) capacity() int {
+	if f.env.DiskRoom == nil {
+		return f.load.left()
+	}
+	return max(int(min(f.env.DiskRoom()/diskShare, loadMax))-f.load.bytes, 0)
 }
 
 // stale reports whether the Catalog may lack a target queue.

@@ -39,6 +39,8 @@ type Env struct {
 	Keys  *sealing.Keys // of encrypted vhosts; nil: there are none
 	// MayRoute reports whether the Catalog is the newest. Nil: it always is.
 	MayRoute func() bool
+	// DiskRoom returns how many bytes letters may still take on the disk. Nil: any number.
+	DiskRoom func() uint64
 	Logger   zerolog.Logger
 }
 

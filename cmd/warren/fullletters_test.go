@@ -1,0 +1,79 @@
+//go:build linux
+
+package main
+
+import (
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/broker/limits"
+)
+
+// TestABacklogThatChangesQueuesOnAFullDisk does not fill it, though other queues keep the originals. When they are purged, every message arrives.
+func TestABacklogThatChangesQueuesOnAFullDisk(t *testing.T) {
+	for name, start := range map[string][]string{
+		"dead letters": {"set_policy", "p", "^q$", `{"max-length":0,"dead-letter-exchange":"","dead-letter-routing-key":"target"}`},
+		"a job":        {"move_messages", "q", "target", "--no-wait"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=200m"); err != nil {
+				t.Skipf("a file system cannot be mounted here: %v", err)
+			}
+			t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+			data := filepath.Join(dir, "data")
+			p := run(t, t.TempDir(), "--data-dir", data, "--metrics-listen", "")
+			defer p.kill()
+			ch := p.channel()
+			others := []string{"a", "b", "c"} // one is in the group of q
+			for _, queue := range append([]string{"q", "target"}, others...) {
+				_, err := ch.QueueDeclare(queue, true, false, false, false, nil)
+				must(t, err)
+				if queue != "target" {
+					must(t, ch.QueueBind(queue, "", "amq.fanout", false, nil))
+				}
+			}
+			confirmed := p.publishUntilBlocked("amq.fanout")
+			command(t, append([]string{"ctl", "--data-dir", data}, start...)...)
+			eventually(t, "the disk is all but full", func() bool {
+				free, _, err := limits.DiskSpace(dir)
+				return err == nil && free < 20<<20
+			})
+			for _, queue := range others {
+				if _, err := ch.QueuePurge(queue, false); err != nil {
+					t.Fatalf("%v; the broker said %s", err, p.stderr.String())
+				}
+			}
+			within(t, 2*time.Minute, "all have arrived", func() bool {
+				q, err := ch.QueueDeclarePassive("target", true, false, false, false, nil)
+				if err != nil {
+					t.Fatalf("%v; the broker said %s", err, p.stderr.String())
+				}
+				return q.Messages >= confirmed
+			})
+		})
+	}
+}
+
+// publishUntilBlocked fills the disk with large messages, and returns how many were confirmed.
+func (p *process) publishUntilBlocked(exchange string) (confirmed int) {
+	p.t.Helper()
+	conn := p.dial()
+	blocked := conn.NotifyBlocked(make(chan amqp.Blocking, 1024))
+	ch, err := conn.Channel()
+	must(p.t, err)
+	must(p.t, ch.Confirm(false))
+	for m := (amqp.Publishing{Body: noise(60_000), DeliveryMode: amqp.Persistent}); ; confirmed++ {
+		c, err := ch.PublishWithDeferredConfirm(exchange, "", false, false, m)
+		must(p.t, err)
+		select {
+		case <-c.Done():
+		case <-blocked:
+			return confirmed
+		}
+	}
+}
