@@ -79,7 +79,10 @@ func (p *Publisher) Forget() {
 	p.seen, p.known, p.last, p.routes, p.since = nil, nil, nil, 0, time.Time{}
 }
 
-// Large reports whether the caches hold more than a session may keep for good. Age has to be called then, also if nothing is published.
+// Caches reports whether there is anything to Forget.
+func (p *Publisher) Caches() bool { return p.seen != nil }
+
+// Large reports whether the caches hold more than a session may keep for good.
 func (p *Publisher) Large() bool { return p.routes+len(p.known) > routesLasting }
 
 // Age drops large caches when their time is over, between two messages.

@@ -32,7 +32,9 @@ func (w *writer) expect(channel uint16, number uint64, groups []uint64) {
 	if o.confirms.need == nil {
 		o.confirms.need = map[uint64][]uint64{}
 	}
-	o.confirms.need[number] = groups
+	if o.confirms.need[number] = groups; len(o.confirms.need) > listsKept {
+		w.grown = true
+	}
 }
 
 // confirmed records that group by has stored messages in all its target queues. by is 0 for unroutable messages. A settled message is not

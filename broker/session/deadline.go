@@ -18,7 +18,7 @@ func (r *reader) armDeadline(now time.Time) {
 	switch {
 	case r.bodies.claimed > 0:
 		due, r.armed = now.Add(bodyStall), false // regardless of the client's heartbeat
-	case (r.in.oversized() || r.publisher.Large()) && (due.IsZero() || due.Sub(now) > idleTime):
+	case r.holdsSpare() && (due.IsZero() || due.Sub(now) > idleTime):
 		due, slack = now.Add(idleTime), idleTime/2
 	}
 	if early := due.Sub(r.deadline); r.armed && 0 <= early && early <= slack {
@@ -28,13 +28,23 @@ func (r *reader) armDeadline(now time.Time) {
 	_ = r.conn.SetReadDeadline(due)
 }
 
-// shrinkIfIdle gives a grown buffer up, if a read has waited in vain since began. The last messages still point into it.
+// holdsSpare reports whether the connection has memory to give up when it is idle. Routes keep their whole Catalog alive, and without
+// heartbeats nothing else would release an outdated one.
+func (r *reader) holdsSpare() bool {
+	return r.in.oversized() || r.publisher.Large() || r.heartbeat == 0 && r.publisher.Caches()
+}
+
+// shrinkIfIdle gives the routes and a grown buffer up, if a read has waited in vain since began. The last messages still point into the buffer.
 func (r *reader) shrinkIfIdle(began time.Time) {
-	if time.Since(began) < idleTime/2 || !r.in.oversized() || len(r.in.bytes()) > 0 {
+	if time.Since(began) < idleTime/2 {
+		return
+	}
+	r.publisher.Forget()
+	if !r.in.oversized() || len(r.in.bytes()) > 0 {
 		return
 	}
 	r.in.drop()
-	r.message = message.Message{}
+	r.message, r.orders = message.Message{}, append([]order(nil), r.orders...)
 	for _, c := range r.channels {
 		if c.content.stage == idle {
 			c.content = content{}

@@ -23,12 +23,13 @@ type mailbox struct {
 	replies        int // orders that carry a direct reply
 	replyBytes     int // that these carry, apart from bytes
 	events         []group.Event
-	carried        int // bytes that the events carry
-	entries        int // that these bytes came from
-	load           int // what they take of the pool: these bytes, and eventBytes each
-	taken          int // the same, for the events that the writer has taken
-	publishAnswers int // events that answer a publish
-	owed           int // replies that the writer cannot send yet
+	carried        int  // bytes that the events carry
+	entries        int  // that these bytes came from
+	load           int  // what they take of the pool: these bytes, and eventBytes each
+	taken          int  // the same, for the events that the writer has taken
+	publishAnswers int  // events that answer a publish
+	owed           int  // replies that the writer cannot send yet
+	trimmed        bool // see trim
 	closed         bool
 
 	sleepers []waitingGroup
@@ -96,11 +97,20 @@ func (b *mailbox) init() {
 }
 
 // order posts one order that is not part of the sequence of the client's frames.
-func (b *mailbox) order(do func(*writer)) {
+func (b *mailbox) order(do func(*writer)) { b.add(order{do: do, passable: true}) }
+
+func (b *mailbox) add(o order) {
 	b.mu.Lock()
-	b.orders = append(b.orders, order{do: do, passable: true})
+	b.orders = append(b.orders, o)
 	b.mu.Unlock()
 	b.signal()
+}
+
+// trim gives up the room for orders, also that of the list which the writer returns next.
+func (b *mailbox) trim() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.orders, b.trimmed = append([]order(nil), b.orders...), true
 }
 
 // repliesMax and replyBytesMax bound the direct replies that are pending.
@@ -259,10 +269,10 @@ func (b *mailbox) signal() {
 
 // take swaps the pending orders and events for two empty slices. owed is the writer's current weight of pending replies.
 func (b *mailbox) take(orders []order, events []group.Event, owed int) ([]order, []group.Event) {
-	if cap(orders) > mailboxCapMax {
-		orders = nil
-	}
 	b.mu.Lock()
+	if cap(orders) > mailboxCapMax || b.trimmed {
+		orders, b.trimmed = nil, false
+	}
 	if b.full() {
 		b.less.Broadcast()
 	}

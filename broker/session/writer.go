@@ -53,6 +53,8 @@ type writer struct {
 	blockedUntil time.Time   // until when the client is blocked by a limit
 	reviewing    *time.Timer // fires for the next permission review; nil: never
 	reviewAgain  bool        // the review in flight began before a new secret
+	grown        bool        // a channel has many messages that wait for several groups
+	trimming     *time.Timer // nil: no trim is due
 
 	heartbeat   time.Duration // 0: none, or not yet
 	wrote       time.Time
@@ -129,6 +131,7 @@ func (w *writer) Room(to queue.SessionKey, by group.Waker) bool {
 func (w *writer) run() {
 	defer w.box.close()
 	defer w.stopReviews()
+	defer w.stopTrimming()
 	var orders []order
 	var events []group.Event
 	timer := time.NewTimer(time.Hour)
@@ -142,6 +145,9 @@ func (w *writer) run() {
 		for i := range orders {
 			w.carryOut(&orders[i])
 			orders[i] = order{}
+		}
+		if w.grown || len(orders) > listsKept {
+			w.trimLater()
 		}
 		if len(events) > 0 {
 			w.refreshRates()
