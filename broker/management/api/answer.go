@@ -95,7 +95,7 @@ var (
 	errHidden   = Missing("Not Found")
 	ErrNoVHost  = Missing("vhost_not_found")
 	ErrRefused  = Unauthorised("Access refused.")
-	ErrSilent   = &Failure{Status: http.StatusServiceUnavailable, Kind: "unavailable", Reason: "a node of the cluster does not answer"}
+	ErrSilent   = &Failure{Status: http.StatusServiceUnavailable, Kind: "unavailable", Reason: "a node or a group of queues does not answer: warren doctor says why"}
 	ErrInternal = &Failure{Status: http.StatusInternalServerError, Kind: "internal_server_error", Reason: "Internal Server Error"}
 	errTooLarge = &Failure{Status: http.StatusRequestEntityTooLarge, Kind: "payload_too_large", Reason: "the request's body is too large"}
 	errNotJSON  = BadRequest("not_json")
