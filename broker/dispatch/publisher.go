@@ -37,7 +37,8 @@ type Publisher struct {
 	known  map[string]*cachedExchange
 	last   *cachedExchange
 	routes int
-	since  time.Time // when Age first found the caches large
+	since  time.Time // when Age began to count uses; zero: the caches are not large
+	uses   int       // calls of Route
 
 	counted []*cachedExchange // exchanges with unflushed counts
 
@@ -62,11 +63,12 @@ const (
 	routeQueues = 64
 )
 
-// Caches of more than routesLasting routes and exchanges are dropped after routesTime. So those of all sessions together grow with the rate of
-// messages, and not with the number of keys that were ever used.
+// Caches of more than routesLasting routes and exchanges are dropped after a routesTime with fewer than routeUses messages for each. So those
+// of all sessions together grow with the rate of messages, and not with the number of keys that were ever used.
 const (
 	routesLasting = 32
 	routesTime    = time.Second
+	routeUses     = 8
 )
 
 // NewPublisher makes a Publisher for a user in a vhost.
@@ -83,15 +85,17 @@ func (p *Publisher) Forget() {
 func (p *Publisher) Caches() bool { return p.seen != nil }
 
 // Large reports whether the caches hold more than a session may keep for good.
-func (p *Publisher) Large() bool { return p.routes+len(p.known) > routesLasting }
+func (p *Publisher) Large() bool { return p.size() > routesLasting }
 
-// Age drops large caches when their time is over, between two messages.
+func (p *Publisher) size() int { return p.routes + len(p.known) }
+
+// Age drops large caches that are not used enough, between two messages.
 func (p *Publisher) Age(now time.Time) {
 	switch {
-	case !p.Large():
-	case p.since.IsZero():
-		p.since = now
-	case now.Sub(p.since) >= routesTime:
+	case !p.Large(), now.Sub(p.since) < routesTime:
+	case p.since.IsZero() || p.uses >= routeUses*p.size():
+		p.since, p.uses = now, 0
+	default:
 		p.Forget()
 	}
 }
@@ -142,6 +146,7 @@ func (p *Publisher) VHost() *topology.VHost { return p.last.vhost }
 // use there. key, more and properties are borrowed. For seed, see matching.Message.
 func (p *Publisher) Route(key []byte, more []string, properties protocol.Properties, seed uint64) (*routing.Route, *protocol.Error) {
 	k := p.last
+	p.uses++
 	if len(more) == 0 {
 		if k.last != nil && (k.last.AnyKey || bytes.Equal(k.lastKey, key)) {
 			return k.last, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/message"
@@ -192,6 +193,32 @@ func TestRememberedRoutesAreBounded(t *testing.T) {
 	}
 	if kept > routesKept {
 		t.Errorf("%d routes are kept", kept)
+	}
+}
+
+func TestManyRoutesStayOnlyWhileTheyAreUsed(t *testing.T) {
+	for _, c := range []struct {
+		keys, rounds int
+		stay         bool
+	}{{routesLasting - 1, 0, true}, {100, 0, false}, {100, 2, false}, {100, 2 * routeUses, true}} {
+		h, now := newHouse(t), time.Unix(1, 0)
+		publish := func(rounds int) {
+			for i := range rounds * c.keys {
+				h.find("amq.topic", fmt.Sprint(i%c.keys), protocol.PropertyList{})
+			}
+		}
+		publish(1)
+		h.Age(now)
+		publish(c.rounds)
+		if h.Age(now.Add(routesTime / 2)); !h.Caches() {
+			t.Errorf("%+v: dropped early", c)
+		}
+		if h.Age(now.Add(routesTime)); h.Caches() != c.stay {
+			t.Errorf("%+v: kept: %v", c, h.Caches())
+		}
+		if h.Age(now.Add(2 * routesTime)); h.Large() {
+			t.Errorf("%+v: kept without use", c)
+		}
 	}
 }
 
