@@ -316,7 +316,5 @@ func TestEventsOfDeletionsInOrder(t *testing.T) {
 	}
 	equal(t, "events", told, wanted)
 	equal(t, "who stops the vhost", d.Headers["user_who_performed_action"], any("rmq-internal"))
-	if node, _ := d.Headers["node"].(string); !strings.Contains(node, "@") {
-		t.Errorf("the vhost is down on %v", d.Headers["node"])
-	}
+	equal(t, "where the vhost is down", d.Headers["node"], follow(m.get("/overview"), "node"))
 }
