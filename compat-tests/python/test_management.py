@@ -153,7 +153,8 @@ def test_flower_shows_the_queues(api, base, login, url, tmp_path, unique):
 
             eventually("the queue with its messages in Flower", lambda: lengths().get(queue) == 3)
         finally:
-            process.terminate()
-            process.wait(15)
+            # Not SIGTERM: Flower's handler raises SystemExit wherever the program is, which can lose the signal or leave a lock held.
+            process.kill()
+            process.wait()
     finally:
         api.queue.delete(queue)
