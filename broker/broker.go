@@ -45,6 +45,7 @@ type Broker struct {
 	env              atomic.Pointer[session.Env] // for new connections
 	registry         *session.Registry
 	alarms           limits.Alarms
+	rooms            diskRooms
 	budgets          limits.Budgets
 	bounds           atomic.Pointer[[2]uint64] // the memory and disk limits
 	running          context.Context           // cancelled when the broker stops
@@ -200,13 +201,10 @@ func (b *Broker) watch(memory, disk uint64) {
 	if stopLast != nil { // the old monitor must not apply the old limits again
 		stopLast()
 	}
+	b.rooms.own.Store(anyRoom) // until it is measured
 	monitor := &limits.Monitor{
 		Alarms: &b.alarms, Memory: limits.ResidentMemory, MemoryLimit: memory, Relieve: debug.FreeOSMemory, Spare: limits.Heap, DiskLimit: disk,
-		DiskFree: func() (uint64, error) {
-			free, _, err := limits.DiskSpace(c.DataDir)
-			return free, err
-		},
-		Logger: *c.Logger,
+		DiskFree: b.checkDisk, Logger: *c.Logger,
 	}
 	if log, can := c.Log.(interface{ FreeSpace() }); can {
 		monitor.FreeDisk = log.FreeSpace
@@ -278,7 +276,7 @@ func (b *Broker) startGroups() error {
 	b.env.Store(env)
 	b.groups.env = &forward.Env{
 		Catalog: b.editor.Catalog, Groups: &b.groups, Inboxes: inboxes, Clock: c.systemTime, Logger: c.area("queue"),
-		Keys: b.keys, Reply: env.Replies.Reply, DiskRoom: b.roomForLetters,
+		Keys: b.keys, Reply: env.Replies.Reply, DiskRoom: b.roomForLetters, UseDisk: b.rooms.use,
 	}
 	if c.Cluster != nil && c.Cluster.Picture != nil {
 		b.groups.env.MayRoute = c.Cluster.Picture.Holds

@@ -210,7 +210,7 @@ func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 	}
 	if c := b.config.Cluster; c != nil {
 		b.peers = peers.New(peers.Env{
-			Node: b.config.Node, Lane: c.Peers, Aside: c.Aside, Nodes: b.groups.others, Answers: b.answers(), Alarms: b.alarms.Bits, Alarmed: b.alarms.Other,
+			Node: b.config.Node, Lane: c.Peers, Aside: c.Aside, Nodes: b.groups.others, Answers: b.answers(), Alarms: b.ownAlarms, Alarmed: b.otherAlarms,
 			Counts: b.registry.Counts, Told: b.registry.Told, Replied: b.replied, Upgrade: b.config.Upgrade, Logger: b.config.area("queue"),
 		})
 		env.Brokers, env.Patience, env.Backlog = b.peers, c.Patience, c.Backlog

@@ -22,3 +22,21 @@ func TestLettersWaitForRoomOnTheDisk(t *testing.T) {
 		t.Errorf("%d letters have arrived", len(to.arrived))
 	}
 }
+
+// TestLettersTakeOnlyAPartOfTheRoomThatWasTold, however fast they are confirmed, until it is told again.
+func TestLettersTakeOnlyAPartOfTheRoomThatWasTold(t *testing.T) {
+	to := &narrow{share: loadMax, limit: letters * octets * 2}
+	f, id := outboxOf(t, to)
+	var room uint64
+	f.env.DiskRoom = func() uint64 { return room }
+	f.env.UseDisk = func(bytes uint64) { room -= min(room, bytes) }
+	for told := 1; told <= 2; told++ {
+		room = 3 * diskShare * octets
+		for f.goOn(); len(to.numbers) > 0; f.goOn() {
+			to.confirm(f, id)
+		}
+		if len(to.arrived) != 3*told {
+			t.Fatalf("%d letters have arrived after %d notices", len(to.arrived), told)
+		}
+	}
+}

@@ -170,6 +170,9 @@ func (f *Forwarder) sendAll(list []batch) {
 		if r := &f.line[i]; f.queues[r.queue] == r.of { // otherwise it was forgotten meanwhile, and restarts at its first letter
 			f.send(r.of, &list[i])
 		}
+		if f.env.UseDisk != nil {
+			f.env.UseDisk(diskShare * uint64(list[i].bytes))
+		}
 	}
 	f.last = rewritten{} // it would keep the fetched bytes in memory
 	clear(f.line[:len(list)])

@@ -39,9 +39,11 @@ type Env struct {
 	Keys  *sealing.Keys // of encrypted vhosts; nil: there are none
 	// MayRoute reports whether the Catalog is the newest. Nil: it always is.
 	MayRoute func() bool
-	// DiskRoom returns how many bytes letters may still take on the disk. Nil: any number.
+	// DiskRoom returns how many bytes letters may still take on the fullest disk. Nil: any number.
 	DiskRoom func() uint64
-	Logger   zerolog.Logger
+	// UseDisk, if not nil, is told how much of that room was used up by letters that are sent: other nodes' disks are not measured each time.
+	UseDisk func(bytes uint64)
+	Logger  zerolog.Logger
 }
 
 // Forwarder forwards for the queues of one group. owner: run, except for the inbox

@@ -112,8 +112,8 @@ func newWorld(t *testing.T, change ...func(*Env)) *world {
 		w.inboxes[node], w.waiting[node] = group.NewInboxes(node), make(chan func(), 100)
 		brokers := peers.New(peers.Env{
 			Node: node, Lane: port{w.network, node}, Aside: port{w.network, node}, Nodes: func() []uint64 { return []uint64{1, 2, 3, 4} },
-			Alarms:  func() byte { return 0 },
-			Alarmed: func(uint64, byte) {},
+			Alarms:  func() (byte, uint64) { return 0, 0 },
+			Alarmed: func(uint64, byte, uint64) {},
 			Counts:  func(bool) []byte { return nil },
 			Told:    func(uint64, []byte) error { return nil },
 			Answers: map[peers.Kind]peers.Answerer{peers.Counts: {Answer: func(r peers.Request, done func([]byte, bool)) {

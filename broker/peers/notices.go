@@ -1,5 +1,11 @@
 package peers
 
+import (
+	"math"
+
+	"github.com/warrenmq/warren/store/format"
+)
+
 // Found is called when a node becomes reachable, possibly again, or has restarted. It sends that node this node's alarms and counts.
 func (b *Brokers) Found(node uint64) {
 	b.tellAlarms([]uint64{node})
@@ -14,18 +20,25 @@ func (b *Brokers) TellAlarms() { b.tellAlarms(b.Nodes()) }
 func (b *Brokers) tellAlarms(nodes []uint64) {
 	b.telling.Lock()
 	defer b.telling.Unlock()
-	alarms := b.Alarms()
+	alarms, room := b.Alarms()
+	notice := []byte{sayAlarms, alarms}
+	if b.Upgrade.Format() >= format.V3 {
+		notice = AppendNumbers(notice, room)
+	}
 	for _, node := range nodes {
-		_ = b.Lane.Send(node, []byte{sayAlarms, alarms})
+		_ = b.Lane.Send(node, notice)
 	}
 }
 
 func (b *Brokers) alarmed(from uint64, r *Reader) error {
-	alarms := r.Byte()
+	alarms, room := r.Byte(), uint64(math.MaxUint64)
+	if len(r.Data) > 0 {
+		room = r.Number()
+	}
 	if r.Bad {
 		return ErrMessage
 	}
-	b.Alarmed(from, alarms)
+	b.Alarmed(from, alarms, room)
 	return nil
 }
 

@@ -36,9 +36,10 @@ type Env struct {
 	Nodes func() []uint64
 	// Answers holds the handlers for other nodes' requests.
 	Answers map[Kind]Answerer
-	// Alarmed receives the alarms raised on another node; Alarms returns those of this one.
-	Alarmed func(node uint64, alarms byte)
-	Alarms  func() byte
+	// Alarmed receives the alarms raised on another node, and the room on its disk for letters: math.MaxUint64 if it names none. Alarms
+	// returns those of this one.
+	Alarmed func(node uint64, alarms byte, room uint64)
+	Alarms  func() (alarms byte, room uint64)
 	// Told receives another node's connection and channel counts. Counts returns this node's: all of them, or those changed since the last
 	// call, nil if none has.
 	Told   func(node uint64, counts []byte) error
@@ -77,7 +78,7 @@ const (
 	sayCall     = 11 // see legacy.go
 	sayAnswer   = 12 // number, 1 or 0 if the request cannot be answered, the answer
 	sayQuestion = 13 // see legacy.go
-	sayAlarms   = 14 // a bit for each alarm that is raised on the sender
+	sayAlarms   = 14 // a bit for each alarm that is raised on the sender; from format.V3 on the bytes that letters may take on its disk
 	sayCounts   = 16 // the sender's connection and channel counts, up to the end of the message
 	sayRequest  = 17 // number, kind, group or 0, body
 )

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -45,9 +46,11 @@ func newTown(t *testing.T, upgrade format.Upgrade, answers map[Kind]Answerer) *t
 			Nodes: func() []uint64 {
 				return slices.DeleteFunc(slices.Clone(nodes), func(other uint64) bool { return other == node })
 			},
-			Alarms:  func() byte { return byte(node) },
-			Alarmed: func(from uint64, alarms byte) { w.heard <- fmt.Sprintf("%d to %d: alarms %d", from, node, alarms) },
-			Counts:  func(all bool) []byte { return fmt.Appendf(nil, "%d of all %v", node, all) },
+			Alarms: func() (byte, uint64) { return byte(node), 1000 * node },
+			Alarmed: func(from uint64, alarms byte, room uint64) {
+				w.heard <- fmt.Sprintf("%d to %d: alarms %d, room %d", from, node, alarms, room)
+			},
+			Counts: func(all bool) []byte { return fmt.Appendf(nil, "%d of all %v", node, all) },
 			Told: func(from uint64, counts []byte) error {
 				w.heard <- fmt.Sprintf("%d to %d: %s", from, node, counts)
 				return nil
@@ -217,15 +220,22 @@ func TestAnAnsweredRequestHoldsNoSlot(t *testing.T) {
 	}
 }
 
+// TestAlarmsOfAnOldFormatSetLettersNoLimit: they name no room.
+func TestAlarmsOfAnOldFormatSetLettersNoLimit(t *testing.T) {
+	w := newTown(t, old{}, nil)
+	w.brokers[3].Found(1)
+	w.hears(fmt.Sprint("3 to 1: alarms 3, room ", uint64(math.MaxUint64)), "3 to 1: 3 of all true")
+}
+
 // TestNotices are told to every other node that lives, and everything to one that is found.
 func TestNotices(t *testing.T) {
 	w := newTown(t, nil, nil)
 	w.brokers[2].TellAlarms()
-	w.hears("2 to 1: alarms 2", "2 to 3: alarms 2", "2 to 4: alarms 2")
+	w.hears("2 to 1: alarms 2, room 2000", "2 to 3: alarms 2, room 2000", "2 to 4: alarms 2, room 2000")
 	w.brokers[2].TellCounts()
 	w.hears("2 to 1: 2 of all false", "2 to 3: 2 of all false", "2 to 4: 2 of all false")
 	w.brokers[3].Found(1)
-	w.hears("3 to 1: alarms 3", "3 to 1: 3 of all true")
+	w.hears("3 to 1: alarms 3, room 3000", "3 to 1: 3 of all true")
 	if !w.brokers[4].Reply([]uint64{1}, []string{"name"}, []byte("name"), []byte("props"), []byte("body")) {
 		t.Error("a reply is not on its way")
 	}
@@ -248,7 +258,7 @@ func FuzzReceive(f *testing.F) {
 	f.Add(AppendBytes(AppendBytes(AppendBytes([]byte{sayReply}, []byte("name")), nil), []byte("body")))
 	f.Fuzz(func(_ *testing.T, data []byte) {
 		b := New(Env{
-			Lane: nobody{}, Aside: nobody{}, Alarmed: func(uint64, byte) {}, Told: func(uint64, []byte) error { return nil },
+			Lane: nobody{}, Aside: nobody{}, Alarmed: func(uint64, byte, uint64) {}, Told: func(uint64, []byte) error { return nil },
 			Replied: func(_ []string, _, _, _ []byte) {}, Logger: zerolog.Nop(),
 		})
 		b.Receive(2, data)

@@ -3,7 +3,9 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -76,4 +78,28 @@ func (p *process) publishUntilBlocked(exchange string) (confirmed int) {
 			return confirmed
 		}
 	}
+}
+
+// TestDeadLettersWaitForTheDiskOfAFollower, though the disks of their leaders have room. When it has grown, every message arrives.
+func TestDeadLettersWaitForTheDiskOfAFollower(t *testing.T) {
+	const sources = 6 // the third node does not lead all of them
+	c := startSmallThird(t)
+	ch, third := c.nodes[0].channel(), c.nodes[2]
+	for i := range 2 * sources { // the others keep the originals
+		queue := fmt.Sprint([]string{"source", "other"}[i/sources], i)
+		_, err := ch.QueueDeclare(queue, true, false, false, false, nil)
+		must(t, err)
+		must(t, ch.QueueBind(queue, "", "amq.fanout", false, nil))
+	}
+	_, err := ch.QueueDeclare("target", true, false, false, false, nil)
+	must(t, err)
+	confirmed := c.nodes[0].publishUntilBlocked("amq.fanout")
+	command(t, "ctl", "--data-dir", filepath.Join(c.dir, "n1"), "set_policy", "p", "^source", `{"max-length":0,"dead-letter-exchange":"","dead-letter-routing-key":"target"}`)
+	third.whileItRuns("its disk is all but full", func() bool { return strings.Contains(third.stdout.String(), "messages wait for space") })
+	must(t, syscall.Mount("tmpfs", filepath.Join(c.dir, "n3"), "tmpfs", syscall.MS_REMOUNT, "size=2g"))
+	third.whileItRuns("all have arrived", func() bool {
+		q, err := ch.QueueDeclarePassive("target", true, false, false, false, nil)
+		must(t, err)
+		return q.Messages >= sources*confirmed
+	})
 }

@@ -44,6 +44,7 @@ const (
 	//   - long ledgers that snapshots have in pages, one confirm for a publish of several runs, and delays that catch up second by second
 	//   - lanes that are packed sooner in a group with many queues
 	//   - exchanges of the types x-federation-upstream and x-jms-topic
+	//   - notices of alarms that say how much room a disk has for letters
 	//   - the value log, which holds the data of long entries
 	V3 Version = 3
 	// Newest is the highest format that this program knows.
