@@ -15,10 +15,13 @@ type host struct {
 	server    *attach.Server
 	outflows  map[uint64]*outflow // by node
 	unbundled map[uint64]bool     // whether a node has last asked to attach without taking bundles
+	turn      chan struct{}       // held from checking an attachment to sending its events: see lost
 }
 
 func newHost(l *Links, id uint64) *host {
-	h := &host{links: l, group: id, server: attach.NewServer(l.Node), outflows: map[uint64]*outflow{}, unbundled: map[uint64]bool{}}
+	h := &host{
+		links: l, group: id, server: attach.NewServer(l.Node), outflows: map[uint64]*outflow{}, unbundled: map[uint64]bool{}, turn: make(chan struct{}, 1),
+	}
 	h.init(h.server, h.carry)
 	return h
 }
@@ -88,12 +91,33 @@ func (h *host) add(node uint64, b *bundle, p group.Parcel) {
 func (h *host) flush(node uint64, b *bundle) {
 	switch {
 	case b.parts == nil:
-	case h.links.trySend(h.group, node, b.parts...):
+	case h.send(node, b):
 		h.countSent(node, b.size())
 	default:
 		h.step(func(s *attach.Server) { s.Unsent(node, b.epoch) })
 	}
 	*b = bundle{}
+}
+
+// send sends a bundle unless its attachment has ended, and reports whether it did.
+func (h *host) send(node uint64, b *bundle) bool {
+	h.turn <- struct{}{}
+	defer func() { <-h.turn }()
+	return h.isAttached(node, b.epoch) && h.links.trySend(h.group, node, b.parts...)
+}
+
+func (h *host) isAttached(node, epoch uint64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.server.Attached(node, epoch)
+}
+
+// lost ends the attachment of a node whose connection is lost. It waits for a bundle that is being sent, which on the next connection would
+// follow a gap.
+func (h *host) lost(node uint64) {
+	h.step(func(s *attach.Server) { s.Lost(node) })
+	h.turn <- struct{}{}
+	<-h.turn
 }
 
 func bytesOf(events []group.Event) (n int) {
@@ -130,11 +154,7 @@ func (h *host) asked(from uint64, m *attachMessage) {
 // resume resends what some consumers of a session have missed.
 func (h *host) resume(from uint64, m *attachMessage) {
 	if local := h.links.Local(h.group); local != nil {
-		_ = local.Resume(m.sessions, func([]uint64) bool { // a closed log has no leader
-			h.mu.Lock()
-			defer h.mu.Unlock()
-			return h.server.Attached(from, m.epoch)
-		})
+		_ = local.Resume(m.sessions, func([]uint64) bool { return h.isAttached(from, m.epoch) }) // a closed log has no leader
 	}
 }
 

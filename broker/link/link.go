@@ -143,12 +143,6 @@ func (l *Links) routes(do func(c *attach.Client)) {
 	}
 }
 
-func (l *Links) hosts(do func(s *attach.Server)) {
-	for _, w := range *l.ways.Load() {
-		w.host.step(do)
-	}
-}
-
 // Leading reports whether a group is led here.
 func (l *Links) Leading(id uint64) bool {
 	w := l.known(id)
@@ -226,7 +220,9 @@ func (l *Links) Renew(key queue.SessionKey) { l.routes(func(c *attach.Client) { 
 func (l *Links) Lost(node uint64) {
 	l.Brokers.Lost(node)
 	l.claims.forget(node)
-	l.hosts(func(s *attach.Server) { s.Lost(node) })
+	for _, w := range *l.ways.Load() {
+		w.host.lost(node)
+	}
 	l.routes(func(c *attach.Client) { c.Lost(node) })
 }
 
@@ -280,7 +276,11 @@ func (l *Links) Met(node, session uint64) bool {
 }
 
 // Advanced is called when this node's Catalog has a new revision.
-func (l *Links) Advanced() { l.hosts(func(s *attach.Server) { s.Advanced(l.Revision()) }) }
+func (l *Links) Advanced() {
+	for _, w := range *l.ways.Load() {
+		w.host.step(func(s *attach.Server) { s.Advanced(l.Revision()) })
+	}
+}
 
 // Renewed is called when the metadata show a new era of a group. A route that is attached to a leader of the previous era searches for another.
 func (l *Links) Renewed(id uint64) {
