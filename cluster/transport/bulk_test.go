@@ -26,10 +26,14 @@ type wire struct {
 	net.Conn
 	written, reads atomic.Int64
 	mute, deaf     atomic.Bool
-	closed         chan struct{} // capacity 1
+	stall          atomic.Pointer[chan struct{}] // writes wait until it is closed
+	closed         chan struct{}                 // capacity 1
 }
 
 func (w *wire) Write(p []byte) (int, error) {
+	if stall := w.stall.Load(); stall != nil {
+		<-*stall
+	}
 	if w.written.Add(int64(len(p))); w.mute.Load() {
 		return len(p), nil
 	}

@@ -160,12 +160,16 @@ func (p *peer) run(lane Lane) {
 	}
 }
 
-// awaitTurn waits until the peer that p replaces has reported its lane as lost.
+// awaitTurn waits until the peer that p replaces has reported its lane as lost, or p is closed.
 func (p *peer) awaitTurn(lane Lane) (end func()) {
 	known, _ := p.transport.outgoing.LoadOrStore(origin{p.node, lane}, make(chan struct{}, 1))
 	turn := known.(chan struct{})
-	turn <- struct{}{}
-	return func() { <-turn }
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }
+	case <-p.ctx.Done(): // its own successor may have come first
+		return func() {}
+	}
 }
 
 // lastFailure is the last logged reason for which there is no connection.

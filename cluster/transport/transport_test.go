@@ -250,6 +250,10 @@ func TestStreams(t *testing.T) {
 	if err := a.Transport.Stream(2, send); err == nil || !strings.Contains(err.Error(), "not wanted") {
 		t.Errorf("a stream that its reader refused: %v", err)
 	}
+	b.stream = func(uint64, io.Reader) error { return nil }
+	if err := a.Transport.Stream(2, func(io.Writer) error { return nil }); err == nil {
+		t.Error("a stream that was not read counts as received")
+	}
 }
 
 func BenchmarkSend(b *testing.B) {
