@@ -34,6 +34,22 @@ func TestExtractAndInsertAgainstAList(t *testing.T) {
 	}
 }
 
+// TestNewMessagesStayBehindWhenTheNewestWereExtracted, and the head has room for them.
+func TestNewMessagesStayBehindWhenTheNewestWereExtracted(t *testing.T) {
+	var l Lane
+	one := func(index uint64) Run { return Run{Index: index, Stride: 40, Count: 1} }
+	const newest = laneHead + laneTail // the only one behind a block
+	for i := range uint64(newest + 1) {
+		l.push(one(i))
+	}
+	l.take(1)
+	l.extract([]Part{{Place: Place{Index: newest}, Stride: 40, Count: 1}}, func(Run, uint32) {})
+	l.push(one(newest + 1))
+	if got := collect(l.Each); !slices.IsSortedFunc(got, placed) {
+		t.Error("a new message has overtaken others")
+	}
+}
+
 // extractSome extracts a few, most or all of the messages in a random stretch of the lane. It returns the others, and the extracted runs.
 func extractSome(t *testing.T, g *randomRuns, l *Lane, list []Run) (rest, out []Run) {
 	t.Helper()

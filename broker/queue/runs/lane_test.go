@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -131,6 +132,16 @@ func checkLane(t *testing.T, g *randomRuns, l *Lane, list []Run) {
 	if !slices.Equal(got, want) {
 		t.Fatalf("within %d..%d are %d messages, should be %d", from, to, len(got), len(want))
 	}
+	var shown []Run
+	l.Look(from, func(r *Run) bool {
+		if r.Index >= from && r.Index < to {
+			shown = append(shown, *r)
+		}
+		return r.Index < to
+	})
+	if got := singles(shown); !slices.Equal(got, want) {
+		t.Fatalf("of %d..%d, %d messages are shown, should be %d", from, to, len(got), len(want))
+	}
 }
 
 func reloadLane(t *testing.T, l *Lane) Lane {
@@ -160,22 +171,12 @@ func TestPackRoundTrips(t *testing.T) {
 		if got := unpack(b, nil); !slices.Equal(got, runs) {
 			t.Fatalf("seed %d: %d runs came out as %d others", seed, len(runs), len(got))
 		}
-		lowest := slices.MinFunc(runs, func(a, b Run) int { return cmpUint(a.Index, b.Index) })
-		highest := slices.MaxFunc(runs, func(a, b Run) int { return cmpUint(a.Index, b.Index) })
+		lowest := slices.MinFunc(runs, func(a, b Run) int { return cmp.Compare(a.Index, b.Index) })
+		highest := slices.MaxFunc(runs, func(a, b Run) int { return cmp.Compare(a.Index, b.Index) })
 		if b.first != lowest.Index || b.last != highest.Index || b.runs != len(runs) {
 			t.Fatalf("seed %d: the block says %d runs in %d..%d", seed, b.runs, b.first, b.last)
 		}
 	}
-}
-
-func cmpUint(a, b uint64) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }
 
 // TestLaneDoesNotAllocateInSteadyState: a backlog that fits the head, and one that goes through blocks.

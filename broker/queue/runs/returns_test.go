@@ -94,6 +94,19 @@ func TestRunsJoinAcrossPages(t *testing.T) {
 	}
 }
 
+// TestARunJoinsInAPageThatItSplits, at any place in it.
+func TestARunJoinsInAPageThatItSplits(t *testing.T) {
+	for at := range uint64(pageRuns) {
+		var r Returns
+		for i := range uint64(pageRuns) {
+			r.Insert(Run{Index: i, Stride: 40, Count: 1})
+		}
+		if r.Insert(Run{Index: at, Offset: 40, Stride: 40, Count: 1}); len(collect(r.Each)) != pageRuns {
+			t.Errorf("run %d is not joined", at)
+		}
+	}
+}
+
 // TestReturnsThatNeverRunEmptyDoNotGrow: consumers requeue the same messages for as long as their database is down.
 func TestReturnsThatNeverRunEmptyDoNotGrow(t *testing.T) {
 	for name, put := range map[string]func(*Returns, Run){"quorum": (*Returns).Append, "classic": (*Returns).Insert} {
@@ -190,7 +203,6 @@ func TestLongReturnsAgainstAList(t *testing.T) {
 		for range 4 * looseRuns {
 			list = append(list, singles([]Run{g.next()})...)
 		}
-		gone := list[len(list)/2]
 		var r, read Returns
 		for _, i := range g.rng.Perm(len(list)) {
 			r.Insert(list[i])
@@ -201,9 +213,11 @@ func TestLongReturnsAgainstAList(t *testing.T) {
 			t.Fatalf("seed %d: the snapshot is not one block of all runs", seed)
 		}
 		read.Code(codec.Reader(got.Data))
-		if !slices.ContainsFunc(read.pages, func(p *returnsPage) bool { return p.packed.touches(gone.Index, gone.Index+1) }) {
+		middle := read.pages[len(read.pages)/2]
+		if middle.packed.runs == 0 {
 			t.Fatalf("seed %d: the middle is not packed", seed)
 		}
+		gone := middle.runs[0].Part(0, 1)
 		read.Extract([]Part{{Place: gone.Place(), Stride: gone.Stride, Count: 1}}, func(Run, uint32) {})
 		slices.SortFunc(list, placed)
 		for list = slices.DeleteFunc(list, func(r Run) bool { return r == gone }); len(list) > 0; {
