@@ -112,6 +112,8 @@ func (s *script) tellClient(w words) (said []group.Event) {
 		c.Lost(node)
 	case "renewed":
 		c.Renewed()
+	case "renew":
+		c.Renew(w.session())
 	case "failed":
 		c.Failed(node, epoch)
 	case "hears":
@@ -186,6 +188,9 @@ func commands(w words) []byte {
 	for _, n := range w.numbers("ack") {
 		b.Add(&queue.Settle{Consumer: uint32(n), From: 1, To: 1})
 	}
+	for _, n := range w.numbers("credit") {
+		b.Add(&queue.Credit{Consumer: 1, Bytes: uint32(n)})
+	}
 	for _, n := range w.numbers("cancel") {
 		b.Add(&queue.Detach{Consumer: uint32(n), Request: 1000 + uint32(n)})
 	}
@@ -202,6 +207,9 @@ func events(w words) (list []group.Event) {
 	}
 	for _, n := range w.numbers("confirm") {
 		add(queue.Effect{Kind: queue.Confirm, Number: n, Count: 1, Redelivered: w.d.HasArg("again")}, 0)
+	}
+	for _, n := range w.numbers("refuse") {
+		add(queue.Effect{Kind: queue.Refuse, Number: n, Count: 1}, 0)
 	}
 	for _, n := range w.numbers("answer") {
 		add(queue.Effect{Kind: queue.Answer, Request: uint32(n)}, 0)
@@ -246,7 +254,7 @@ func describe(e *group.Event) string {
 	case queue.Deliver:
 		return fmt.Sprintf("delivery %d", e.Number)
 	case queue.Resumed:
-		return fmt.Sprintf("resumed at %d", e.Number)
+		return fmt.Sprintf("resumed at %d with a window of %d", e.Number, e.Ready)
 	case queue.Applied:
 		return fmt.Sprintf("applied %d", e.Number)
 	case queue.Cancelled:
@@ -262,9 +270,13 @@ func describe(e *group.Event) string {
 func (s *script) describe(a *Action) string {
 	to := fmt.Sprintf("%d, epoch %d", a.Node, a.Epoch)
 	batch := fmt.Sprintf("%d#%d", a.Batch.From.Session, a.Batch.From.Seq)
-	if a.Batch.From.Seq == 0 {
-		_ = queue.Commands(a.Batch.Data, func(c queue.Command) { batch = strings.TrimPrefix(fmt.Sprintf("%+v", c), "&") })
-	}
+	_ = queue.Commands(a.Batch.Data, func(c queue.Command) {
+		if heard, is := c.(*queue.Heard); is {
+			batch += fmt.Sprint(", has heard ", heard.Seq)
+		} else if a.Batch.From.Seq == 0 {
+			batch = strings.TrimPrefix(fmt.Sprintf("%+v", c), "&")
+		}
+	})
 	switch a.Kind {
 	case HandIn:
 		return "hand in to " + to + ": " + batch
