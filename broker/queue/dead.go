@@ -173,14 +173,8 @@ func (s *Set) Outbox(id ID, from uint64, visit func(DeadLetter) bool) {
 	}
 	stop := false
 	q.outbox.From(from, func(c *runs.Chunk[departure]) bool {
-		c.Item.Select(c.Open, func(r runs.Run) {
-			number := c.First + uint64((r.Offset-c.Item.Offset)/r.Stride)
-			if number < from {
-				skip := uint32(min(from-number, uint64(r.Count)))
-				r.Take(skip)
-				number += uint64(skip)
-			}
-			if stop || r.Count == 0 {
+		eachFrom(c, from, func(number uint64, r runs.Run) {
+			if stop {
 				return
 			}
 			d := DeadLetter{

@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/queue/runs"
@@ -26,7 +25,7 @@ func (q *queue) extract(parts []runs.Part) (all []picked) {
 	q.lanes.Extract(parts, take)
 	q.ownExtras()
 	q.returned.Extract(parts, take)
-	slices.SortFunc(all, func(a, b picked) int { return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Offset, b.Offset)) })
+	slices.SortFunc(all, func(a, b picked) int { return a.Place().Compare(b.Place()) })
 	return all
 }
 

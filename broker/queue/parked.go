@@ -151,9 +151,7 @@ func (s *Set) transferConfirm(e *parkedRun) bool {
 	var next *parkedRun
 	to := ID(0)
 	for id, waiting := range s.parked.queues {
-		at, found := slices.BinarySearchFunc(waiting, e, func(a parkedRun, b *parkedRun) int {
-			return runs.Place{Index: a.Index, Offset: a.Offset}.Compare(runs.Place{Index: b.Index, Offset: b.Offset})
-		})
+		at, found := slices.BinarySearchFunc(waiting, e, func(a parkedRun, b *parkedRun) int { return a.Place().Compare(b.Place()) })
 		if found && waiting[at].Count == 1 && waiting[at].number == 0 && (next == nil || id < to) {
 			next, to = &waiting[at], id
 		}

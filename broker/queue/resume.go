@@ -1,10 +1,6 @@
 package queue
 
-import (
-	"math/bits"
-
-	"github.com/warrenmq/warren/broker/queue/runs"
-)
+import "github.com/warrenmq/warren/broker/queue/runs"
 
 // Last is the number of the last batch of a session that was applied; 0 if the session is not known.
 func (s *Set) Last(key SessionKey) uint64 {
@@ -56,25 +52,20 @@ func (c *consumer) resume(next uint64, out []Effect) []Effect {
 	}
 	bytes := max(c.window, 0)
 	c.unacked.From(next, func(chunk *runs.Chunk[deliveryTime]) bool {
-		for open := chunk.Open; open != 0; {
-			from := bits.TrailingZeros64(open)
-			count := bits.TrailingZeros64(^(open >> from))
-			open &^= (1<<count - 1) << from
-			first := chunk.First + uint64(from)
-			skip := 0
-			if next > first {
-				skip = int(min(next-first, uint64(count)))
-			}
-			if skip < count {
-				r := chunk.Item.Part(uint32(from+skip), uint32(count-skip))
-				bytes += int64(r.Count) * (int64(r.Stride) + DeliveryOverhead)
-				out = append(out, c.delivery(first+uint64(skip), r, &chunk.Item.Run))
-			}
-		}
+		eachFrom(chunk, next, func(number uint64, r runs.Run) {
+			bytes += int64(r.Count) * (int64(r.Stride) + DeliveryOverhead)
+			out = append(out, c.delivery(number, r, &chunk.Item.Run))
+		})
 		return true
 	})
 	out[at].Ready = uint64(bytes)
 	return out
+}
+
+// eachFrom visits the open messages of a chunk from a number on: as few runs as possible, each with its first number.
+func eachFrom[N any](c *runs.Chunk[N], from uint64, visit func(number uint64, r runs.Run)) {
+	skip := from - min(from, c.First)
+	c.Item.Select(c.Open>>skip<<skip, func(r runs.Run) { visit(c.First+uint64((r.Offset-c.Item.Offset)/r.Stride), r) })
 }
 
 // delivery rebuilds the effect of an earlier delivery of messages in one run.

@@ -32,7 +32,7 @@ func (l *Lane) extract(parts []Part, take func(Run, uint32)) {
 	l.head, l.at = without(l.head[l.at:], parts, taken), 0
 	blocks := l.blocks[:0]
 	for _, b := range l.blocks {
-		if b.first <= last && b.last >= first {
+		if b.touches(first, last+1) {
 			rest := without(unpack(b, nil), parts, taken)
 			if len(rest) == 0 {
 				continue
@@ -129,8 +129,7 @@ func cut(r Run, parts []Part, take func(Run, uint32), keep func(Run)) {
 	}
 	for i := sort.Search(len(parts), behind); i < len(parts) && parts[i].Index == r.Index && r.Count > 0; i++ {
 		p := &parts[i]
-		if p.Offset > r.Offset {
-			before := min(r.Count, (p.Offset-r.Offset+r.Stride-1)/r.Stride)
+		if before := r.CountBefore(p.Place); before > 0 {
 			keep(r.Take(before))
 		}
 		if end := p.Offset + p.Stride*p.Count; r.Count > 0 && end > r.Offset {

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"sort"
@@ -146,14 +147,7 @@ func (w *slots) turn(now int64) {
 	slices.SortStableFunc(w.near, func(a, b Run) int { return cmp.Compare(a.Due, b.Due) }) // once: millions may be due
 }
 
-func sortedSlots(level map[int64]*Lane) []int64 {
-	list := make([]int64, 0, len(level))
-	for slot := range level {
-		list = append(list, slot)
-	}
-	slices.Sort(list)
-	return list
-}
+func sortedSlots(level map[int64]*Lane) []int64 { return slices.Sorted(maps.Keys(level)) }
 
 // Next returns when Due should be called next, 0 if the wheel is empty.
 func (w *Wheel) Next() int64 {
