@@ -16,6 +16,8 @@ func (g *groups) Open(id uint64, members []uint64) error {
 	host, hooks := g.start.durable, g.start.hooks
 	if id >= transientBase {
 		host, hooks.CaughtUp = g.start.direct, nil // a transient group has had no earlier leader
+	} else if g.copies.Member != nil {
+		hooks.Era = g.copies.Member.StoredEra(id)
 	}
 	opened, err := group.Open(id, host, members, g.start.inboxes, hooks, g.start.logger)
 	if err != nil {

@@ -110,6 +110,9 @@ func (g *Group) reconcile() {
 	g.addRaise(&b)
 	if g.hooks.Upgrade.Format() >= format.V3 {
 		b.Add(&queue.TakeOver{})
+		if g.hooks.Era != 0 {
+			b.Add(&queue.Era{Number: g.hooks.Era})
+		}
 	}
 	g.addMeter(&b)
 	g.compare(c, &b) // first, so that messages requeued from lost sessions meet the current limits

@@ -48,6 +48,8 @@ type Hooks struct {
 	TrueTime func() int64
 	// FirstSession is the lowest session number of this life of the node: sessions below are gone.
 	FirstSession uint64
+	// Era is the era of the copy: 0 unless the group was recovered or given up.
+	Era uint64
 	// Upgrade provides the format in force. Nil: the newest.
 	Upgrade format.Upgrade
 	// Metered enables the counting of usage, once the format in force supports it.

@@ -115,6 +115,7 @@ func (q *queue) level(priority int64) (at int, found bool) {
 
 // deliver delivers r, which has already been removed from the ready messages, to c.
 func (s *Set) deliver(q *queue, c *consumer, r runs.Run) {
+	s.flagEarlierEra(&r)
 	first := c.next
 	c.next += uint64(r.Count)
 	c.window -= int64(r.Count) * (int64(r.Stride) + DeliveryOverhead)

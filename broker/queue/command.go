@@ -52,6 +52,7 @@ const (
 	OpTakeOver
 	OpLag
 	OpRestarted
+	OpEra
 )
 
 // commandVersion is the encoding version in which commands are written. Older versions stay readable.

@@ -201,6 +201,7 @@ func (g *Get) apply(s *Set) {
 	}
 	c := s.holder(q, g)
 	one := q.takeFront(from, 1)
+	s.flagEarlierEra(&one)
 	s.expire(q)
 	number := c.next
 	c.next++

@@ -152,7 +152,9 @@ func (s *Set) Messages(id ID, visit func(at oplog.Span, delivered bool)) {
 	q.outbox.Each(func(c *runs.Chunk[departure]) {
 		c.Item.Select(c.Open, func(r runs.Run) { rejected[r.Place()] = c.Item.Note.move == nil && c.Item.Note.reason == Rejected })
 	})
-	q.within(0, Everything, false, func(r *runs.Run) { each(r, r.Flags&runs.Redelivered != 0 || rejected[r.Place()]) })
+	q.within(0, Everything, false, func(r *runs.Run) {
+		each(r, r.Flags&runs.Redelivered != 0 || r.Index < s.eraBegan || rejected[r.Place()])
+	})
 	if q.config.Type != Stream {
 		q.unackedWithin(0, Everything, func(r *runs.Run) { each(r, true) })
 	}

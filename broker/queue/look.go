@@ -59,7 +59,7 @@ func (s *Set) Look(id ID, from runs.Place, most int) (list []Stretch, more bool)
 	if q == nil {
 		return nil, false
 	}
-	l := &stretchCollector{from: from, most: most, skipped: s.skipped}
+	l := &stretchCollector{from: from, most: most, skipped: s.skipped, eraBegan: s.eraBegan}
 	if q.config.Type == Stream {
 		q.stream.Look(from.Index, func(r *runs.Run, offset uint64) bool {
 			return l.add(Stretch{Place: r.Place(), Stride: r.Stride, Count: r.Count, Number: offset, Came: r.Expires})
@@ -120,16 +120,18 @@ func (c *consumer) look(l *stretchCollector) {
 
 // stretchCollector keeps the first stretches from a place on, in whatever order they are added.
 type stretchCollector struct {
-	from    runs.Place
-	most    int
-	skipped int64 // see lag.go
-	list    []Stretch
-	last    runs.Place // of the last stretch kept, if cut
-	cut     bool       // some were left out
+	from     runs.Place
+	most     int
+	skipped  int64  // see lag.go
+	eraBegan uint64 // see Era
+	list     []Stretch
+	last     runs.Place // of the last stretch kept, if cut
+	cut      bool       // some were left out
 }
 
 // add adds a stretch, and reports whether one later in the log could still be kept.
 func (l *stretchCollector) add(s Stretch) bool {
+	s.Redelivered = s.Redelivered || s.Index < l.eraBegan && !s.InStream()
 	if l.cut && s.Compare(l.last) > 0 {
 		return false
 	}

@@ -53,6 +53,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		return s.render(s.do(a.from(), &Lag{Ms: a.number("ms", 0)}))
 	case "takeover":
 		return s.render(s.do(a.from(), &TakeOver{}))
+	case "era":
+		return s.render(s.do(a.from(), &Era{Number: uint64(a.number("number", 1))}))
 	case "configured":
 		return s.render(s.do(a.from(), &Configured{Revision: a.number("revision", 1)}))
 	case "counts":

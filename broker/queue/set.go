@@ -41,6 +41,7 @@ type Set struct {
 	configured        int64          // revision of the metadata that the queues are configured by; see Configured
 	letterNumberFloor uint64         // the lowest number for a new queue's letters; 0: there was no TakeOver
 	sourceOffset      uint64         // log time of a first TakeOver that found no queues, else 0; see Origin.Source
+	era, eraBegan     uint64         // the last Era, and the entry that first named it
 	format            format.Version // governs behaviour and snapshots; see Raise
 	lag, skipped      int64          // how far log time is behind the system clock, and ahead of now; see lag.go
 	unacked           int64          // messages, of all queues

@@ -39,19 +39,22 @@ func (s *Set) codeShared(w *codec.Codec, withParked bool) {
 func (s *Set) codeLast(w *codec.Codec) {
 	lags := s.lag != 0 || s.skipped != 0
 	follows := func(needed bool) bool {
-		return s.format >= format.V3 && (needed || lags || w.Reading && len(w.Data) > 0)
+		return s.format >= format.V3 && (needed || s.era != 0 || w.Reading && len(w.Data) > 0)
 	}
-	if follows(s.configured != 0 || s.letterNumberFloor != 0) {
+	if follows(lags || s.configured != 0 || s.letterNumberFloor != 0) {
 		codec.Int64(w, &s.configured)
 	}
-	if follows(s.letterNumberFloor != 0) {
+	if follows(lags || s.letterNumberFloor != 0) {
 		codec.Int64(w, &s.letterNumberFloor)
 	}
-	if follows(s.sourceOffset != 0) {
+	if follows(lags || s.sourceOffset != 0) {
 		codec.Int64(w, &s.sourceOffset)
 	}
 	if follows(lags) {
 		codec.Int64(w, &s.lag, &s.skipped)
+	}
+	if follows(s.era != 0) {
+		codec.Int64(w, &s.era, &s.eraBegan)
 	}
 }
 

@@ -51,6 +51,7 @@ var commands = [...]func(*Set) Command{
 	OpTakeOver:    func(*Set) Command { return new(TakeOver) },
 	OpLag:         func(*Set) Command { return new(Lag) },
 	OpRestarted:   func(*Set) Command { return new(Restarted) },
+	OpEra:         func(*Set) Command { return new(Era) },
 	OpSettleEarly: func(s *Set) Command { return (*SettleEarly)(&s.settles) },
 }
 
@@ -128,6 +129,7 @@ func (*SettleEarly) op() Op { return OpSettleEarly }
 func (*Keep) op() Op        { return OpKeep }
 func (*Lag) op() Op         { return OpLag }
 func (*Restarted) op() Op   { return OpRestarted }
+func (*Era) op() Op         { return OpEra }
 func (*Extend) op() Op      { return OpExtend }
 
 // The fields of the commands, as stored in logs and sent between nodes. Their order never changes.
@@ -149,6 +151,7 @@ func (*Began) code(*codec.Codec)        {}
 func (c *Lag) code(w *codec.Codec)      { codec.Int64(w, &c.Ms) }
 func (*Restarted) code(*codec.Codec)    {}
 func (*TakeOver) code(*codec.Codec)     {}
+func (c *Era) code(w *codec.Codec)      { codec.Int64(w, &c.Number) }
 
 func (c *Configured) code(w *codec.Codec) { codec.Int64(w, &c.Revision) }
 

@@ -36,7 +36,7 @@ const (
 	//   - groups that know which metadata they are configured from
 	//   - dead letters that are not routed by their CC header
 	//   - letters whose numbers keep rising in a group's next era
-	//   - eras that are numbered by the clock, and begin with a copy in reserve
+	//   - eras that are numbered by the clock, begin with a copy in reserve, and flag the messages of earlier ones
 	//   - nodes that expire each other's leases in etcd
 	//   - timers that leave out a jump of the clock at the next start
 	//   - priorities of policies with a fraction

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+// TestWhatARecoveryBringsBackIsFlagged: the survivor was away while its messages were acknowledged. It delivers them again, and says so,
+// also of those that no copy has seen delivered. What is published afterwards is new, whoever leads.
+func TestWhatARecoveryBringsBackIsFlagged(t *testing.T) {
+	const queue = "lost0"
+	l := startLosing(t)
+	get := func(body string, redelivered bool) {
+		t.Helper()
+		var m amqp.Delivery
+		within(t, clusterPatience, "the queue has a leader", func() (ok bool) {
+			ch := l.front.channel()
+			defer ch.Close()
+			var err error
+			if m, ok, err = ch.Get(queue, false); ok && err == nil {
+				err = m.Ack(false)
+			}
+			return ok && err == nil
+		})
+		if string(m.Body) != body || m.Redelivered != redelivered {
+			t.Errorf("%q, redelivered %v; want %q, %v", m.Body, m.Redelivered, body, redelivered)
+		}
+	}
+	l.lose(2) // so that n1 has what is confirmed
+	l.fill(1, 2)
+	l.lose(0)
+	l.restore(2)
+	get("0", false)
+	l.lose(1)
+	l.lose(2)
+	l.restore(0)
+	l.wait(1, 2)
+	l.recoverAll()
+	l.ch = l.confirms()
+	l.publish(queue, "new")
+	get("0", true)
+	l.restore(1)
+	l.restore(2)
+	l.sound(4, 6)
+	l.lose(0)
+	get("1", true)
+	get("new", false)
+}
