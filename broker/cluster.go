@@ -201,6 +201,18 @@ func (c *Cluster) reaches(node uint64) bool {
 	return c == nil || c.Reachable == nil || c.Reachable(node)
 }
 
+// nameOf names a node for the log.
+func (c *Cluster) nameOf(node uint64) string {
+	if c.Nodes.Nodes != nil {
+		for _, n := range c.Nodes.Nodes() {
+			if n.ID == node {
+				return n.Name
+			}
+		}
+	}
+	return fmt.Sprint("node ", node)
+}
+
 // connect creates the links to all groups, and to the other brokers if there are any.
 func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 	env := link.Env{
@@ -216,6 +228,7 @@ func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 		env.Brokers, env.Patience, env.Backlog = b.peers, c.Patience, c.Backlog
 		member := c.member()
 		env.Era = func(id uint64) (known, here uint64) { return b.groups.copies.Layout().Of(id).Era, member.Era(id) }
+		env.Name = c.nameOf
 		env.Leader = func(id uint64) uint64 { return cmp.Or(ownerOf(id), c.Leader(id)) }
 	}
 	b.groups.links = link.New(env)

@@ -5,6 +5,7 @@ package link
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -52,6 +53,8 @@ type Env struct {
 	After func(wait time.Duration, do func()) (stop func() bool)
 	// Describe names a queue for the log. Nil: by its number.
 	Describe func(id queue.ID) string
+	// Name names a node for the log. Nil: by its number.
+	Name func(node uint64) string
 	// Upgrade provides the format in force. Nil: the newest.
 	Upgrade format.Upgrade
 	// Leads is called on a group's goroutine when this node gains or loses its leadership.
@@ -85,6 +88,9 @@ type groupLink struct {
 func New(env Env) *Links {
 	if env.After == nil {
 		env.After = afterFunc
+	}
+	if env.Name == nil {
+		env.Name = func(node uint64) string { return fmt.Sprint(node) }
 	}
 	env.Upgrade = cmp.Or[format.Upgrade](env.Upgrade, format.Done{})
 	env.Patience, env.Backlog = cmp.Or(env.Patience, DefaultPatience), cmp.Or(env.Backlog, attach.DefaultBacklog)

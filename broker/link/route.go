@@ -232,8 +232,11 @@ func (r *route) report(n *attach.News) {
 	log := r.links.Logger.With().Uint64("group", r.group).Logger()
 	switch {
 	case n.Refuses:
-		members := fmt.Sprint(r.links.Members(r.group))
-		log.Error().Str("start_nodes", strings.ReplaceAll(strings.Trim(members, "[]"), " ", ", ")).Dur("after", r.links.Patience).
+		var members []string
+		for _, node := range r.links.Members(r.group) {
+			members = append(members, r.links.Name(node))
+		}
+		log.Error().Str("start_nodes", strings.Join(members, ", ")).Dur("after", r.links.Patience).
 			Msg("the group has no leader: what is new for its queues is refused until most of the nodes that hold it are back")
 	case n.Again != "":
 		log.Info().Uint64("refused_messages", n.Refused.Leaderless).Uint64("refused_requests", n.Refused.Requests).
