@@ -20,7 +20,7 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 		return fmt.Errorf("there is no node %d", id)
 	}
 	if v.Alive[id] {
-		return fmt.Errorf("node %s is running: stop it first", n.Name)
+		return fmt.Errorf("node %s is running: stop it first. If it has stopped, see warren doctor: it counts as running until etcd ends its lease", n.Name)
 	}
 	groups, staying := v.without(id)
 	if len(groups) > 0 {

@@ -85,7 +85,7 @@ func (q *request) examine() (*api.Answer, error) {
 	for _, n := range s.Nodes.Nodes() {
 		list = append(list, stranded(n, groups)...)
 	}
-	list = append(append(list, spread(nodes, groups)...), s.unreadable()...)
+	list = append(list, slices.Concat(mostDown(nodes), spread(nodes, groups), s.unreadable())...)
 	list = append(append(list, s.fullQuotas()...), s.unfinished()...) // never nil: scripts iterate over it
 	slices.SortStableFunc(list, func(a, b complaint) int { return strings.Compare(a.Severity, b.Severity) })
 	status := "ok"
@@ -93,6 +93,26 @@ func (q *request) examine() (*api.Answer, error) {
 		status = list[0].Severity
 	}
 	return api.OK(api.Object{"status": status, "nodes": len(s.Nodes.Nodes()), "groups": len(groups), "findings": list})
+}
+
+// mostDown reports that changes of the metadata cannot be answered, even with etcd and recovered groups: the nodes that are down could
+// grant each other the right to route by an older view.
+func mostDown(nodes []cluster.Node) []complaint {
+	var down []string
+	holders := 0
+	for _, n := range nodes {
+		if n.Holds {
+			holders++
+		}
+		if n.Holds && !n.Alive {
+			down = append(down, n.Name)
+		}
+	}
+	if 2*len(down) <= holders {
+		return nil
+	}
+	return []complaint{{isError, "", "most nodes that hold queues are down (" + strings.Join(down, ", ") + "): declarations fail",
+		"start them; if they are lost for good, recover their groups, then run forget_cluster_node for each"}}
 }
 
 // nodesByValue holds the names of nodes, by their value of something that should be the same on all.
@@ -161,7 +181,8 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 			"look at the disk, and at what else uses it; in a cluster, stop the node so that its clients go to others")
 	}
 	if c.Metadata != "" {
-		say(isError, "node "+n.Name+" does not reach etcd: "+c.Metadata, "messages go on, declarations do not: see that most members of etcd run and can be reached")
+		say(isError, "node "+n.Name+" does not reach etcd: "+c.Metadata, "messages go on, declarations do not: see that most members of etcd run and can be reached. "+
+			"If they are lost, see \"Nodes that are lost for good\" in docs/cluster.md")
 	}
 	if c.Crowded != "" {
 		say(isError, "node "+n.Name+" says of etcd: "+c.Crowded, "an embedded etcd makes room by itself; if this stays, delete queues and bindings, or lower usage.keep. "+
@@ -317,6 +338,9 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 		case m.lags():
 			behind = append(behind, fmt.Sprintf("%s lacks %d entries", names(node), m.lag))
 		}
+	}
+	if lost { // without a leader, no member is replaced or filled
+		return list
 	}
 	if len(missing) > 0 {
 		list = append(list, complaint{isWarning, "", of + " is under-replicated: " + strings.Join(missing, ", "), g.missingAdvice()})

@@ -72,3 +72,37 @@ func TestADamagedNodeIsNotToBeRevived(t *testing.T) {
 		t.Error(list)
 	}
 }
+
+// TestALostGroupGetsOneAdvice: without a leader, forgetting a member replaces none, and no waiting fills a new one.
+func TestALostGroupGetsOneAdvice(t *testing.T) {
+	said := map[uint64][]cluster.GroupMember{1: {{Group: 7, Term: 2, Voters: []uint64{1, 2}}}, 3: {{Group: 7}}}
+	g := viewGroup(7, cluster.GroupWish{Members: []uint64{1, 2, 3}, Size: 5, Reachable: 5}, said, map[uint64]bool{1: true, 2: false, 3: true})
+	if list := g.complaints(func(node uint64) string { return fmt.Sprint(node) }, 1); len(list) != 1 || !strings.Contains(list[0].Do, "recover_group 7") {
+		t.Error(list)
+	}
+}
+
+// TestALostEtcdIsNotOnlyWaitedFor: without it, no lost node is ever shown as down, and no group as lost.
+func TestALostEtcdIsNotOnlyWaitedFor(t *testing.T) {
+	list := complaintsOf(cluster.Node{Alive: true}, &condition{answers: true, Metadata: "no answer"})
+	if len(list) != 1 || !strings.Contains(list[0].Do, "Nodes that are lost for good") {
+		t.Error(list)
+	}
+}
+
+func TestDeclarationsWaitForMostNodes(t *testing.T) {
+	up, down := cluster.Node{Holds: true, Alive: true}, cluster.Node{Holds: true}
+	for name, c := range map[string]struct {
+		nodes []cluster.Node
+		want  int
+	}{
+		"two of three":            {[]cluster.Node{up, down, down}, 1},
+		"frontends do not help":   {[]cluster.Node{up, down, down, {Alive: true}, {Alive: true}}, 1},
+		"half":                    {[]cluster.Node{up, down}, 0},
+		"frontends do not hinder": {[]cluster.Node{up, {}, {}}, 0},
+	} {
+		if list := mostDown(c.nodes); len(list) != c.want {
+			t.Errorf("%s: %v", name, list)
+		}
+	}
+}

@@ -112,8 +112,9 @@ func TestAGroupThatIsShort(t *testing.T) {
 		}
 	}
 	for alone, want := range map[uint64]string{0: "forget them", 3: "nobody else has all of it"} {
-		g := viewGroup(7, cluster.GroupWish{Members: []uint64{3}, Size: 1, Reachable: 1, Alone: alone}, nil, map[uint64]bool{1: true})
-		if list := g.complaints(func(uint64) string { return "c" }, 1); len(list) != 2 || !strings.Contains(list[1].Do, want) {
+		said := map[uint64][]cluster.GroupMember{1: {{Group: 7, Leader: 1, Term: 5, Voters: []uint64{1, 2, 3}}}}
+		g := viewGroup(7, cluster.GroupWish{Members: []uint64{1, 2, 3}, Size: 3, Reachable: 3, Alone: alone}, said, map[uint64]bool{1: true, 2: true})
+		if list := g.complaints(func(uint64) string { return "c" }, 1); len(list) != 1 || !strings.Contains(list[0].Do, want) {
 			t.Errorf("%+v, want %q", list, want)
 		}
 	}

@@ -23,7 +23,8 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 		return l, fmt.Errorf("group %d is led by %s: it has not lost most of its members", g.id, names(g.leader))
 	}
 	if len(g.mute) > 0 {
-		return l, fmt.Errorf("of group %d, these do not answer, and are not known to be dead: %s. What they have is not known: wait some seconds, or stop them",
+		return l, fmt.Errorf("of group %d, these do not answer, and are not known to be dead: %s. What they have is not known: wait some seconds, or stop them. "+
+			"If this lasts, see warren doctor: it takes etcd to find a node dead",
 			g.id, strings.Join(named(names, g.mute), ", "))
 	}
 	if len(g.members) == 0 {

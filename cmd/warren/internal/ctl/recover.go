@@ -18,7 +18,7 @@ var recoverCommands = []*command{
 	{name: "give_up_group", group: clusterGroup, args: "<group> [--force]", least: 1, most: 1, tools: queues,
 		help: "Restarts a group that has no copy left: its queues are empty afterwards",
 		banner: func(c *call) string {
-			return fmt.Sprintf("Giving up %s. All messages in its queues are lost ...", c.ofGroups())
+			return fmt.Sprintf("Giving up group %s. All messages in its queues are lost ...", c.args[0])
 		}, run: func(c *call) (output, error) {
 			var said recovered
 			err := c.renew(c.args[0], "give-up", &said)
