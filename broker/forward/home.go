@@ -105,7 +105,10 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		return letter{refused: true, keep: true}
 	}
 	m.Sealer = p.Sealer
-	m.Flags &^= message.FlagProducer | message.FlagLetter | message.FlagRedelivered
+	m.Flags &^= message.FlagProducer | message.FlagLetter
+	if !l.Flagged {
+		m.Flags &^= message.FlagRedelivered
+	}
 	m.Deliveries, m.Acquired = 0, 0
 	return f.gather(route, m, from, l.Number, letter{keep: true})
 }

@@ -24,6 +24,9 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 		return letter{refused: waits, keep: waits}
 	}
 	c := f.env.Catalog()
+	if l.Flagged {
+		m.Flags |= message.FlagRedelivered
+	}
 	if l.To != nil {
 		return f.move(c, from, &m, l)
 	}

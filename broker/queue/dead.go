@@ -31,7 +31,7 @@ var reasonWords = [256]string{Rejected: "rejected", ExpiredTTL: "expired", MaxLe
 // departure is why messages are in a queue's outbox.
 type departure struct {
 	reason Reason
-	// flagged: the next delivery is marked redelivered, because one has already failed
+	// flagged: the next delivery is marked redelivered, because one has already failed, or they may have left before: see Era
 	flagged bool
 	move    *move // nil: they are dead letters
 }
@@ -64,6 +64,7 @@ func (s *Set) addToOutbox(q *queue, r runs.Run, d departure) {
 		q.told = s.index
 		s.emit(Effect{Kind: DeadLetters, Queue: q.id})
 	}
+	d.flagged = d.flagged || r.Index < s.eraBegan
 	q.outboxBytes += r.Bytes()
 	q.outbox.Pack(s.tight())
 	q.outbox.Push(q.outboxNext, r, d)

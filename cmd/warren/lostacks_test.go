@@ -7,11 +7,10 @@ import (
 )
 
 // TestWhatARecoveryBringsBackIsFlagged: the survivor was away while its messages were acknowledged. It delivers them again, and says so,
-// also of those that no copy has seen delivered. What is published afterwards is new, whoever leads.
+// also of those that it passes on. What is published afterwards is new, whoever leads.
 func TestWhatARecoveryBringsBackIsFlagged(t *testing.T) {
-	const queue = "lost0"
 	l := startLosing(t)
-	get := func(body string, redelivered bool) {
+	get := func(queue, body string, redelivered bool) {
 		t.Helper()
 		var m amqp.Delivery
 		within(t, clusterPatience, "the queue has a leader", func() (ok bool) {
@@ -28,22 +27,27 @@ func TestWhatARecoveryBringsBackIsFlagged(t *testing.T) {
 		}
 	}
 	l.lose(2) // so that n1 has what is confirmed
-	l.fill(1, 2)
+	l.fill(2, 2)
 	l.lose(0)
 	l.restore(2)
-	get("0", false)
+	get("lost0", "0", false)
 	l.lose(1)
 	l.lose(2)
 	l.restore(0)
 	l.wait(1, 2)
 	l.recoverAll()
 	l.ch = l.confirms()
-	l.publish(queue, "new")
-	get("0", true)
+	l.publish("lost0", "new")
+	get("lost0", "0", true)
 	l.restore(1)
 	l.restore(2)
 	l.sound(4, 6)
 	l.lose(0)
-	get("1", true)
-	get("new", false)
+	get("lost0", "1", true)
+	get("lost0", "new", false)
+	within(t, clusterPatience, "the messages are moved", func() bool {
+		_, code := l.ctl(fourth, "move_messages", "lost1", "lost0")
+		return code == 0
+	})
+	get("lost0", "0", true)
 }
