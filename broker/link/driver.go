@@ -14,8 +14,9 @@ type driver struct {
 	do   func(a *attach.Action) bool // false: it failed, and the actions that depend on it must be skipped
 	mu   sync.Mutex                  // guards the core, and what follows
 	busy bool                        // a goroutine is carrying out actions
-	idle sync.Cond
-	todo []attach.Action // owner: the goroutine that set busy
+	done uint64                      // how often todo was carried out
+	idle sync.Cond                   // is signalled when busy or done changes
+	todo []attach.Action             // owner: the goroutine that set busy
 }
 
 // core is an attach.Client or an attach.Server.
@@ -40,6 +41,8 @@ func (t *driver) finish() {
 		t.mu.Unlock()
 		t.carryOut()
 		t.mu.Lock()
+		t.done++
+		t.idle.Broadcast()
 	}
 	t.busy = false
 	t.idle.Broadcast()
@@ -58,6 +61,16 @@ func (t *driver) carryOut() {
 		t.mu.Unlock()
 	}
 	clear(t.todo)
+}
+
+// catchUp waits until the actions of earlier calls are carried out: those in todo, and those that the core still has. Later ones do not
+// prolong the wait.
+func (t *driver) catchUp() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for until := t.done + 2; t.busy && t.done < until; {
+		t.idle.Wait()
+	}
 }
 
 // rest waits until no goroutine is carrying out actions.

@@ -197,6 +197,10 @@ func (l *Links) Leads(g *group.Group, leading bool) {
 			c.LeadsNot()
 		}
 	})
+	if !leading { // batches for this term must fail now: in the next they would overtake those that are lost
+		w.host.catchUp()
+		w.route.catchUp()
+	}
 }
 
 // resyncNode sends a node the notices and announcements that it may have missed.
@@ -228,8 +232,8 @@ func (l *Links) Lost(node uint64) {
 	l.claims.forget(node)
 	for _, w := range *l.ways.Load() {
 		w.host.lost(node)
+		w.route.lost(node)
 	}
-	l.routes(func(c *attach.Client) { c.Lost(node) })
 }
 
 // Found is called when a node becomes reachable, possibly again.

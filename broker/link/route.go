@@ -107,6 +107,13 @@ func (r *route) attached(leader, epoch uint64, last []uint64) (ready bool) {
 	return ready
 }
 
+// lost ends an attachment to a node whose connection is lost. It waits for batches that are being sent, which on the next connection would
+// overtake those that are lost.
+func (r *route) lost(node uint64) {
+	r.step(func(c *attach.Client) { c.Lost(node) })
+	r.catchUp()
+}
+
 func (r *route) status() attach.ClientStatus {
 	r.mu.Lock()
 	defer r.mu.Unlock()
