@@ -158,3 +158,15 @@ func TestAShortDeliveryDoesNotPinALongOneOfAnotherSession(t *testing.T) {
 		}
 	})
 }
+
+// TestABundleEndsWithItsAttachment: the connection is lost, and may be open again, before the bundle is complete.
+func TestABundleEndsWithItsAttachment(t *testing.T) {
+	lane := &jammedLane{}
+	h := hostOn(lane)
+	var b bundle
+	h.add(4, &b, parcelsOf(make([]byte, 50))[0])
+	h.lost(4)
+	if h.flush(4, &b); len(lane.sessions) > 0 {
+		t.Errorf("messages for %v", lane.sessions)
+	}
+}
