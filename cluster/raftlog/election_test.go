@@ -271,3 +271,18 @@ func TestACampaignRightBehindASnapshot(t *testing.T) {
 	}
 	must(t, p.stage.end())
 }
+
+// TestOnlyTheNewestLeadershipOpensTheLog: a lagging machine hears of two. What it proposes for the first must not enter the second.
+func TestOnlyTheNewestLeadershipOpensTheLog(t *testing.T) {
+	p := ledByTheFirst(t)
+	a := p.stage.actors[1]
+	first := a.member.term
+	a.lags = true
+	must(t, errors.Join(p.transfer(2), p.run(2), p.transfer(1), p.run(2)))
+	a.member.lead(first)
+	if err := a.member.Propose(oplog.Batch{Data: []byte("x")}); !a.member.leading || !errors.Is(err, oplog.ErrNotLeading) {
+		t.Errorf("a proposal: %v\n%s", err, p.status())
+	}
+	a.lags = false
+	must(t, p.stage.end())
+}
