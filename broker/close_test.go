@@ -106,3 +106,24 @@ func TestMetadataStayFreshUntilTheSessionsHaveEnded(t *testing.T) {
 		}
 	})
 }
+
+// TestAForwarderEndsWithItsLeadership: what it has reported as forwarded may be lost, and it would not look at those letters again.
+func TestAForwarderEndsWithItsLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inboxes := group.NewInboxes(1)
+		g := &groups{env: &forward.Env{Inboxes: inboxes}, forwarders: map[uint64]*forward.Forwarder{}, complete: make(chan struct{})}
+		source, err := group.Open(1, quiet{}, nil, inboxes, group.Hooks{}, zerolog.Nop())
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.deadLetters(source, 1)
+		first := g.forwarders[1]
+		g.leadershipChanged(source, false)
+		if g.deadLetters(source, 1); g.forwarders[1] == first {
+			t.Error("the next leadership has the same forwarder")
+		}
+		g.leadershipChanged(source, false)
+		close(g.complete)
+		g.running.Wait()
+	})
+}
