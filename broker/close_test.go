@@ -13,6 +13,7 @@ import (
 	"github.com/warrenmq/warren/broker/link"
 	"github.com/warrenmq/warren/broker/peers"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/cluster/copies"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -27,7 +28,7 @@ func (quiet) Close() error { return nil }
 
 // TestAGroupThatIsClosedIsNotLed here, though it was when it was closed: else this node would ask itself for ever.
 func TestAGroupThatIsClosedIsNotLed(t *testing.T) {
-	g := &groups{node: 1}
+	g := &groups{node: 1, copies: copies.New(1, nil, nil)}
 	g.open.Store(&map[uint64]*group.Group{})
 	g.start.inboxes, g.start.durable = group.NewInboxes(1), quiet{}
 	ended := false
