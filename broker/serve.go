@@ -19,16 +19,18 @@ func (g *groups) Open(id uint64, members []uint64) error {
 	} else if g.copies.Member != nil {
 		hooks.Era = g.copies.Member.StoredEra(id)
 	}
-	opened, err := group.Open(id, host, members, g.start.inboxes, hooks, g.start.logger)
-	if err != nil {
-		return err
-	}
+	hooks.Opened = g.list
+	_, err := group.Open(id, host, members, g.start.inboxes, hooks, g.start.logger)
+	return err
+}
+
+// list adds a group to those that are open.
+func (g *groups) list(opened *group.Group) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	all := maps.Clone(*g.open.Load())
-	all[id] = opened
+	all[opened.ID] = opened
 	g.open.Store(&all)
-	return nil
 }
 
 // Close implements copies.Groups.

@@ -46,6 +46,8 @@ type Hooks struct {
 	Serving func() bool
 	// TrueTime returns the time that the log would have after a restart, in Unix milliseconds. Nil: the log does not lag.
 	TrueTime func() int64
+	// Opened, if not nil, is called before the group can lead. From then on it must get Follow: it may read the Catalog before Open returns.
+	Opened func(g *Group)
 	// FirstSession is the lowest session number of this life of the node: sessions below are gone.
 	FirstSession uint64
 	// Era is the era of the copy: 0 unless the group was recovered or given up.
@@ -134,6 +136,9 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 		return nil, fmt.Errorf("opening group %d: %w", id, err)
 	}
 	g.log = log
+	if hooks.Opened != nil {
+		hooks.Opened(g)
+	}
 	close(ready)
 	return g, nil
 }
