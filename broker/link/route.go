@@ -21,6 +21,7 @@ type route struct {
 	group  uint64
 	client *attach.Client
 	share  atomic.Int64
+	next   atomic.Pointer[route]      // the successor that was last passed a batch
 	turn   chan struct{}              // held from accepting events to posting them, or the next leader's could overtake them
 	timers [attach.Timers]func() bool // their stop functions; owner: the goroutine that carries out actions
 
@@ -56,7 +57,12 @@ func (r *route) end() {
 }
 
 // Share implements dispatch.Handle.
-func (r *route) Share() int { return int(r.share.Load()) }
+func (r *route) Share() int {
+	if next := r.next.Load(); next != nil {
+		return next.Share()
+	}
+	return int(r.share.Load())
+}
 
 // Propose implements dispatch.Handle.
 func (r *route) Propose(b oplog.Batch) error {
@@ -64,6 +70,7 @@ func (r *route) Propose(b oplog.Batch) error {
 	if r.dropped {
 		r.mu.Unlock()
 		if next := r.links.makeWay(r.group); next != nil {
+			r.next.Store(next.route)
 			return next.Propose(b)
 		}
 		return oplog.ErrClosed

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 )
@@ -80,7 +81,7 @@ func TestRoutesToReplacedNodesDoNotPileUp(t *testing.T) {
 	}
 }
 
-// TestANodeIsBackAfterAnotherHasJoined: handles from before reach it, and no epoch is used twice.
+// TestANodeIsBackAfterAnotherHasJoined: handles from before reach it, tell how much may be sent now, and no epoch is used twice.
 func TestANodeIsBackAfterAnotherHasJoined(t *testing.T) {
 	for name, used := range map[string]bool{"a route in use": true, "a dropped route": false} {
 		t.Run(name, func(t *testing.T) {
@@ -102,6 +103,11 @@ func TestANodeIsBackAfterAnotherHasJoined(t *testing.T) {
 			s.until("an answer", func() bool { return s.confirmed[2] == 1 })
 			if now := w.standing(4).Epoch; s.refused != 0 || now <= epoch {
 				t.Errorf("%d refused, epoch %d after %d", s.refused, now, epoch)
+			}
+			w.leaderless(s)
+			w.losePatience()
+			if share := s.hand.(dispatch.Handle).Share(); share != dispatch.Unbounded {
+				t.Errorf("without a leader the session waits for more than %d octets", share)
 			}
 		})
 	}
