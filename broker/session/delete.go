@@ -110,7 +110,6 @@ func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *pr
 		return
 	}
 	if gone {
-		delete(w.exclusive, q.ID)
 		w.audit("queue.delete", q.Name, uint64(ready))
 	}
 	answer := unless(m.NoWait, &protocol.QueueDeleteOk{MessageCount: ready})
@@ -122,7 +121,7 @@ func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *pr
 			ctx = bounded
 		}
 		err := w.env.Editor.DeleteQueue(ctx, q.VHost, q.Name, q.ID, func(error) {
-			w.box.order(func(w *writer) { w.fulfil(s, answer) })
+			w.box.order(func(w *writer) { w.answerDeletion(s, q, answer) })
 		})
 		w.box.order(func(w *writer) {
 			switch {
@@ -140,15 +139,21 @@ func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *pr
 	}()
 }
 
+// answerDeletion replies once the metadata are gone. Until then an exclusive queue stays listed: if its deletion fails, it must still end
+// with its connection.
+func (w *writer) answerDeletion(s *slot, q *topology.Queue, answer protocol.Method) {
+	delete(w.exclusive, q.ID)
+	w.fulfil(s, answer)
+}
+
 // deleteAtOnce deletes a queue from the machine and the metadata concurrently, and resumes the channel before either is durable, as a
 // declaration does. It is for a deletion that the machine cannot reject, and that reaches the machine before the metadata change does.
 func (w *writer) deleteAtOnce(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete) {
 	var lasting latch
 	request := w.request(func(e group.Event) {
-		delete(w.exclusive, q.ID)
 		w.audit("queue.delete", q.Name, e.Ready)
 		answer := unless(m.NoWait, &protocol.QueueDeleteOk{MessageCount: uint32(e.Ready)})
-		lasting.then(func() { w.box.order(func(w *writer) { w.fulfil(s, answer) }) })
+		lasting.then(func() { w.box.order(func(w *writer) { w.answerDeletion(s, q, answer) }) })
 	})
 	w.propose(q.Group, &queue.Delete{Queue: queue.ID(q.ID), Request: request})
 	w.flush()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -114,6 +115,30 @@ func TestAnExclusiveQueueGoesThoughItsDeclarationFailed(t *testing.T) {
 			}
 			_ = conn.Close()
 			eventually(t, "it is gone", func() bool { return n.editor.Catalog().VHost("/").QueueCount() == 0 })
+		})
+	}
+}
+
+// TestAnExclusiveQueueGoesThoughItsDeletionFailed: it is still its connection's, and nobody else could ever delete it or use its name.
+func TestAnExclusiveQueueGoesThoughItsDeletionFailed(t *testing.T) {
+	for name, replicated := range map[string]bool{"standalone": false, "in a cluster": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				n.env.Replicated = replicated
+				p := n.pipe(0)
+				p.send(1, &protocol.QueueDeclare{Queue: "mine", Exclusive: true})
+				want[*protocol.QueueDeclareOk](p)
+				n.away.Store(true)
+				p.send(1, &protocol.QueueDelete{Queue: "mine"})
+				want[*protocol.ChannelClose](p)
+				n.away.Store(false)
+				p.send(0, &protocol.ConnectionClose{})
+				want[*protocol.ConnectionCloseOk](p)
+				if n.editor.Catalog().VHost("/").Queue("mine") != nil {
+					t.Error("the queue has outlived its connection")
+				}
+			})
 		})
 	}
 }
