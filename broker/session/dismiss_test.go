@@ -95,3 +95,54 @@ func TestANewSecretNeedsAccessToTheVHost(t *testing.T) {
 		}
 	})
 }
+
+// TestALateCancellationSparesTheNextChannel with that number. Its client would drop the deliveries to a consumer that has the same tag.
+func TestALateCancellationSparesTheNextChannel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0, field("capabilities", protocol.Table{field("consumer_cancel_notify", true)}))
+		p.fill("q", 0)
+		p.fill("other", 0)
+		p.send(1, &protocol.BasicConsume{Queue: "q", ConsumerTag: "worker", NoAck: true})
+		want[*protocol.BasicConsumeOk](p)
+		n.refuses.Store(true)
+		forbid(n)
+		synctest.Wait()
+		n.refuses.Store(false)
+		p.send(1, &protocol.ChannelClose{})
+		want[*protocol.ChannelCloseOk](p)
+		p.send(1, &protocol.ChannelOpen{}, &protocol.BasicConsume{Queue: "other", ConsumerTag: "worker", NoAck: true})
+		want[*protocol.ChannelOpenOk](p)
+		want[*protocol.BasicConsumeOk](p)
+		time.Sleep(2 * dismissPause)
+		n.put("other", 1, nil)
+		want[*protocol.BasicDeliver](p)
+	})
+}
+
+// TestAForbiddenNoAckConsumerEndsBehindItsDeliveries, also if its client cancels it meanwhile. The queue has dropped those messages, and
+// the client may use the tag again after cancel-ok.
+func TestAForbiddenNoAckConsumerEndsBehindItsDeliveries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0, field("capabilities", protocol.Table{field("consumer_cancel_notify", true)}))
+		p.fill("q", 0)
+		p.fill("other", 0)
+		p.send(1, &protocol.BasicConsume{Queue: "q", ConsumerTag: "worker", NoAck: true})
+		want[*protocol.BasicConsumeOk](p)
+		n.hold()
+		forbid(n)
+		p.send(1, &protocol.BasicCancel{ConsumerTag: "worker"})
+		synctest.Wait()
+		n.put("q", 1, nil)
+		n.lift()
+		want[*protocol.BasicDeliver](p)
+		p.frame()
+		p.frame()
+		want[*protocol.BasicCancelOk](p)
+		p.send(1, &protocol.BasicConsume{Queue: "other", ConsumerTag: "worker", NoAck: true})
+		want[*protocol.BasicConsumeOk](p)
+		n.put("other", 1, nil)
+		want[*protocol.BasicDeliver](p)
+	})
+}

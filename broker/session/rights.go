@@ -76,32 +76,34 @@ func (w *writer) cancelForbidden(may func(queue string) bool) {
 	}
 }
 
-// revoke cancels a consumer whose user has lost read permission.
+// revoke cancels a consumer whose user has lost read permission. Deliveries in flight are requeued, unless they may already count as
+// settled: those would be lost, so they are delivered, and the consumer keeps its tag until then.
 func (w *writer) revoke(c *consumer) {
 	w.logger.Warn().Str("user", w.principal.Name()).Str("queue", c.name).Str("consumer", c.tag).Msg("a consumer is cancelled: its user may no longer read the queue")
-	delete(c.onChannel.consumers, c.tag)
-	w.tellConsumerGone(c)
-	w.mark(c.onChannel)
-	w.stopDelivering(c)
+	if c.noAck {
+		w.detachWithRetry(c, func() { w.announceRevoked(c) })
+		return
+	}
+	w.announceRevoked(c)
+	w.detachWithRetry(c, func() { w.returnUnseen(c) })
+	c.gone, c.early = true, nil
+	w.returnHeld(c)
 }
 
 // reads reports whether c is an active consumer on an open channel.
 func (c *consumer) reads() bool { return !c.gone && !c.getter && !c.onChannel.closed }
 
-// stopDelivering detaches a consumer from its queue. Deliveries in flight are requeued, unless they already count as settled: those would
-// be lost, so they are delivered.
-func (w *writer) stopDelivering(c *consumer) {
-	tell := func() {
-		if w.client.cancelNotify && !c.onChannel.closed {
-			w.reply(c.onChannel.number, &protocol.BasicCancel{ConsumerTag: c.tag, NoWait: true})
-		}
-	}
-	if c.noAck {
-		w.detachWithRetry(c, tell)
+// announceRevoked frees a consumer's tag and notifies the client, unless it has ended the consumer itself: by now the tag, or the
+// channel's number, may be another's.
+func (w *writer) announceRevoked(c *consumer) {
+	o := c.onChannel
+	if o.consumers[c.tag] != c || w.torn {
 		return
 	}
-	tell()
-	w.detachWithRetry(c, func() { w.returnUnseen(c) })
-	c.gone, c.early = true, nil
-	w.returnHeld(c)
+	delete(o.consumers, c.tag)
+	w.tellConsumerGone(c)
+	w.mark(o)
+	if w.client.cancelNotify {
+		w.replyOn(o, &protocol.BasicCancel{ConsumerTag: c.tag, NoWait: true})
+	}
 }
