@@ -78,3 +78,28 @@ func TestAQueueThatItsGroupHasNotHeardOfIsNotTakenForEmpty(t *testing.T) {
 		})
 	}
 }
+
+// TestARetryBehindTheEndOfItsConnectionTakesNothing: nobody would give the message back.
+func TestARetryBehindTheEndOfItsConnectionTakesNothing(t *testing.T) {
+	for name, ask := range map[string]protocol.Method{"basic.consume": &protocol.BasicConsume{Queue: "q"}, "basic.get": &protocol.BasicGet{Queue: "q"}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0)
+				n.deaf = time.Second
+				p.fill("q", 0)
+				p.send(1, ask)
+				synctest.Wait()
+				n.hold()
+				p.leave(nil, cuts)
+				time.Sleep(2 * n.deaf)
+				n.put("q", 1, nil)
+				n.lift()
+				synctest.Wait()
+				if counts := n.countsOf("q"); counts.Ready != 1 || counts.Consumers != 0 {
+					t.Errorf("%+v", counts)
+				}
+			})
+		})
+	}
+}
