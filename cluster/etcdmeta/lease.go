@@ -83,19 +83,20 @@ func (l *lease) id() clientv3.LeaseID {
 	return l.now
 }
 
-// wait returns the lease as soon as there is one.
+// wait returns the lease as soon as there is one. It never returns 0, with which etcd would keep a pair for ever.
 func (l *lease) wait(ctx context.Context) (clientv3.LeaseID, error) {
-	l.mu.Lock()
-	id, have := l.now, l.have
-	l.mu.Unlock()
-	if id != 0 {
-		return id, nil
-	}
-	select {
-	case <-have:
-		return l.id(), nil
-	case <-ctx.Done():
-		return 0, ctx.Err()
+	for {
+		l.mu.Lock()
+		id, have := l.now, l.have
+		l.mu.Unlock()
+		if id != 0 {
+			return id, nil
+		}
+		select {
+		case <-have:
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		}
 	}
 }
 

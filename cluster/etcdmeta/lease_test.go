@@ -2,6 +2,7 @@ package etcdmeta
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/warrenmq/warren/store/meta"
@@ -34,4 +35,25 @@ func TestAShortLeaseLeavesTimeToReconnect(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestAWaitOutlastsALeaseThatIsLostAtOnce: a pair that is written with lease 0 would never expire.
+func TestAWaitOutlastsALeaseThatIsLostAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l lease
+		l.set(0)
+		go func() {
+			if id, err := l.wait(t.Context()); id != 2 || err != nil {
+				t.Errorf("lease %d, %v", id, err)
+			}
+		}()
+		synctest.Wait()
+		l.mu.Lock() // set(1) and set(0), before the waiter runs
+		close(l.have)
+		l.have = make(chan struct{})
+		l.mu.Unlock()
+		synctest.Wait()
+		l.set(2)
+		synctest.Wait()
+	})
 }
