@@ -70,7 +70,7 @@ func TestConnectionsDoNotKeepTheRoutesOfAllKeys(t *testing.T) {
 				}
 				time.Sleep(step)
 			}
-			if kept := (liveHeap() - before) / clients; busy < 300<<10 || kept > 60<<10 || n.connections() != clients {
+			if kept := (liveHeap() - before) / clients; busy < 300*heapKiB || kept > 60*heapKiB || n.connections() != clients {
 				t.Errorf("%d %s connections took %d bytes each, and keep %d", n.connections(), then, busy, kept)
 			}
 		})

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"math/bits"
 	"runtime"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,9 @@ import (
 
 	"github.com/warrenmq/warren/broker/topology"
 )
+
+// heapKiB is a KiB of pointers and integers, which take half as much in a program of 32 bits.
+const heapKiB = 1024 * bits.UintSize / 64
 
 // TestAWriterGivesUpTheListsOfABurst, and still knows which groups have to answer for a message.
 func TestAWriterGivesUpTheListsOfABurst(t *testing.T) {
@@ -43,7 +47,7 @@ func TestAWriterGivesUpTheListsOfABurst(t *testing.T) {
 			synctest.Wait()
 			busy := (liveHeap() - before) / clients
 			time.Sleep(2*idleTime + time.Second)
-			if kept := (liveHeap() - before) / clients; busy < 200<<10 || kept > 50<<10 {
+			if kept := (liveHeap() - before) / clients; busy < 200*heapKiB || kept > 50*heapKiB {
 				t.Errorf("%s took %d bytes a connection, and keep %d", name, busy, kept)
 			}
 			n.env.Registry.Each(func(s *Session) {
