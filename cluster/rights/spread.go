@@ -24,7 +24,7 @@ func (r *Rights) Spread(ctx context.Context, revision int64) error {
 		select {
 		case <-c.news:
 		case <-time.After(min(wait, resendAfter)):
-			r.announce(c, nodes)
+			r.announce(c, r.Nodes()) // a voter may have joined
 		case <-ctx.Done():
 			return ErrUnknown
 		}
@@ -78,11 +78,6 @@ const resendAfter = 100 * time.Millisecond
 func (r *Rights) remaining(c *change, nodes []uint64, began time.Duration) (wait time.Duration, done bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	behind := slices.AppendSeq(slices.Clone(nodes), maps.Keys(c.granted)) // voters may know of a new node before this one does
-	behind = slices.DeleteFunc(behind, func(node uint64) bool { return node == anyNode || c.has[node] })
-	if len(behind) == 0 {
-		return 0, true
-	}
 	now, until, silent := r.Now(), began, 0
 	voters := r.Voters()
 	for _, voter := range voters {
@@ -92,6 +87,11 @@ func (r *Rights) remaining(c *change, nodes []uint64, began time.Duration) (wait
 	}
 	if silent > len(voters)/2 { // they could grant the right to each other
 		return resendAfter, false
+	}
+	behind := slices.AppendSeq(slices.Clone(nodes), maps.Keys(c.granted)) // voters may know of a new node before this one does
+	behind = slices.DeleteFunc(behind, func(node uint64) bool { return node == anyNode || c.has[node] })
+	if len(behind) == 0 {
+		return 0, true
 	}
 	for node, at := range c.granted {
 		if !c.has[node] {

@@ -29,12 +29,24 @@ func TestTheGrantsOfAnEarlierLifeAreWaitedFor(t *testing.T) {
 func TestAnAnswerCountsForItsOwnChange(t *testing.T) {
 	r := firstOfThree()
 	changes := map[*change]bool{r.begin(2): true, r.begin(3): false}
+	r.answered(2, kindNoted, 2, nil)
 	r.answered(2, kindHas, 2, nil)
 	r.answered(3, kindHas, 2, nil)
 	for c, want := range changes {
 		if _, done := r.remaining(c, r.Nodes(), 0); done != want {
 			t.Errorf("revision %d is done: %v", c.revision, done)
 		}
+	}
+}
+
+// TestVotersThatHaveAChangeAreStillAskedForTheirGrants: a lost answer may have named a node of which only they know.
+func TestVotersThatHaveAChangeAreStillAskedForTheirGrants(t *testing.T) {
+	r := firstOfThree()
+	c := r.begin(2)
+	r.answered(2, kindHas, 2, nil)
+	r.answered(3, kindHas, 2, nil)
+	if _, done := r.remaining(c, r.Nodes(), 0); done {
+		t.Error("the change is done, and no other voter has told its grants")
 	}
 }
 
