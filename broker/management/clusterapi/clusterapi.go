@@ -7,6 +7,7 @@
 package clusterapi
 
 import (
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 
 	"github.com/warrenmq/warren/broker/management/api"
@@ -24,11 +25,12 @@ type API struct {
 	askOperate   *cluster.Question[string, outcome]
 	askReadCopy  *cluster.Question[groupEra, copyState]
 	askingVoters singleflight.Group
+	draining     *semaphore.Weighted // held while this node is being drained or revived
 }
 
 // New creates the API of a node.
 func New(self *cluster.Self) *API {
-	s := &API{Self: self}
+	s := &API{Self: self, draining: semaphore.NewWeighted(1)}
 	s.askGroups = cluster.NewQuestion(self, "groups", 0, s.groupsHere)
 	s.askRefused = cluster.NewQuestion(self, "refused", 0, s.refusedHere)
 	s.askCondition = cluster.NewQuestion(self, "condition", 0, s.conditionHere)

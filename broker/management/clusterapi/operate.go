@@ -37,13 +37,7 @@ type outcome struct {
 func (s *API) operateHere(ctx context.Context, what string) (outcome, error) {
 	switch what {
 	case doDrain, doRevive:
-		if !s.Nodes.TakesOrders() {
-			return outcome{}, errors.New("this node was frozen, and the order may be outdated")
-		}
-		if err := s.Nodes.Drain(ctx, what == doDrain); err != nil {
-			return outcome{Failed: err.Error()}, nil
-		}
-		return outcome{}, nil
+		return s.drainHere(ctx, what == doDrain)
 	case doRebalance:
 		return outcome{Count: s.Nodes.Rebalance()}, nil
 	}
@@ -51,6 +45,21 @@ func (s *API) operateHere(ctx context.Context, what string) (outcome, error) {
 		return s.forgetHere(ctx, name, verb == doForgotten), nil
 	}
 	return outcome{}, fmt.Errorf("nobody knows how to %q", what)
+}
+
+// drainHere drains or revives this node, when the order before has been carried out.
+func (s *API) drainHere(ctx context.Context, on bool) (outcome, error) {
+	if err := s.draining.Acquire(ctx, 1); err != nil {
+		return outcome{}, err
+	}
+	defer s.draining.Release(1)
+	if !s.Nodes.TakesOrders() {
+		return outcome{}, errors.New("this node was frozen, and the order may be outdated")
+	}
+	if err := s.Nodes.Drain(ctx, on); err != nil {
+		return outcome{Failed: err.Error()}, nil
+	}
+	return outcome{}, nil
 }
 
 // runningNode finds the node in the path, and fails if it is down.

@@ -3,7 +3,10 @@ package clusterapi
 import (
 	"context"
 	"net/http/httptest"
+	"slices"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/warrenmq/warren/broker/management/api"
@@ -22,6 +25,35 @@ func TestANodeThatHasJustThawedIsNotDrained(t *testing.T) {
 			t.Errorf("thawed %v: drained %v, %v", thawed, drained, err)
 		}
 	}
+}
+
+// TestARevivalWaitsForTheDrainBeforeIt, which would otherwise go on to close the listeners of a node that counts as revived.
+func TestARevivalWaitsForTheDrainBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ended []bool
+		nodes := cluster.Alone("n1", 1)
+		nodes.Drain = func(_ context.Context, on bool) error {
+			if on {
+				time.Sleep(time.Second) // it hands over its groups
+			}
+			ended = append(ended, on)
+			return nil
+		}
+		s := New(cluster.NewSelf(cluster.Broker{Nodes: nodes}))
+		var orders sync.WaitGroup
+		for _, what := range []string{doDrain, doRevive} {
+			orders.Go(func() { _, _ = s.operateHere(t.Context(), what) })
+			synctest.Wait()
+		}
+		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		if _, err := s.operateHere(impatient, doDrain); err == nil {
+			t.Error("an order is carried out after its sender has given up")
+		}
+		if orders.Wait(); !slices.Equal(ended, []bool{true, false}) {
+			t.Errorf("the node was drained: %v", ended)
+		}
+	})
 }
 
 // pendingUpgrade records whether it was finalised.
