@@ -28,6 +28,7 @@ func (b *Broker) ForgetLogins() { b.env.Load().Authority.Forget() }
 func (b *Broker) SuspendListeners() (err error) {
 	b.listening.turn.Lock()
 	if b.divertBalancers(); !b.closing.Load() {
+		b.registry.Suspended.Store(true)
 		err = b.stopListeners()
 	}
 	b.listening.turn.Unlock()
@@ -42,6 +43,7 @@ func (b *Broker) ResumeListeners(ctx context.Context) (err error) {
 	if b.closing.Load() {
 		return nil
 	}
+	b.registry.Suspended.Store(false)
 	b.listening.lingering.Store(false)
 	b.registry.Balancers.Diverted.Store(false)
 	for _, l := range b.sockets() {

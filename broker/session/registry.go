@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/stats"
@@ -20,6 +21,7 @@ type Registry struct {
 	Board        *stats.Board
 	Rates        limits.Rates // of users, vhosts and queues
 	Balancers    Balancers
+	Suspended    atomic.Bool // the listeners are stopped: what they accepted before, and is not a session yet, is turned away
 
 	mu       sync.Mutex
 	arriving map[*Session]struct{} // not open yet
@@ -41,11 +43,11 @@ func NewRegistry(limit int) *Registry {
 	}
 }
 
-// arrive registers an accepted connection. It returns false if the registry is closed.
+// arrive registers an accepted connection. It returns false if the registry is closed or suspended.
 func (g *Registry) arrive(s *Session) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.closed != nil {
+	if g.closed != nil || g.Suspended.Load() && !s.local {
 		return false
 	}
 	g.arriving[s] = struct{}{}
