@@ -17,7 +17,7 @@ import (
 )
 
 // ownName matches the broker's data files. An operator may keep other files in the same directory: settings, keys, the cookie, logs.
-var ownName = regexp.MustCompile(`^(\d{6,}\.(sst|blob|log)|\d{6,}(-\d+)?\.values(\.tmp)?|(MANIFEST|OPTIONS)-\d+|marker\..+|.+\.dbtmp|sealed-anew\.json)$`)
+var ownName = regexp.MustCompile(`^(\d{6,}\.(sst|blob|log)|\d{6,}(-\d+)*\.values(\.tmp)?|(MANIFEST|OPTIONS)-\d+|marker\..+|.+\.dbtmp|sealed-anew\.json)$`)
 
 // Used reports whether a broker has written data to a directory, intact or not.
 func Used(dir string) (bool, error) {

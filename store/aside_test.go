@@ -31,7 +31,7 @@ func TestSetAside(t *testing.T) {
 	s.Commit(b, func() { close(written) })
 	<-written
 	must(s.Close())
-	for _, name := range []string{"warren.conf", "node-id", "000001.values", "000002-1.values", "000002-2.values.tmp"} {
+	for _, name := range []string{"warren.conf", "node-id", "000001.values", "000002-1-900.values", "000002-2-500.values.tmp"} {
 		must(os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 	}
 	before, err := filepath.Glob(filepath.Join(dir, "*"))

@@ -55,7 +55,7 @@ func TestWhatIsNotOursIsLeftAlone(t *testing.T) {
 		"one from before there was Ra":  {[]string{"rabbit@host/schema.DAT", "rabbit@host/DECISION_TAB.LOG"}, "RabbitMQ"},
 		"another database":              {[]string{"CURRENT", "MANIFEST-000004", "000005.sst", "LOCK"}, "another program"},
 		"tables that nothing names":     {[]string{"000005.sst"}, "MANIFEST-"},
-		"values that nothing names":     {[]string{"000005-1.values"}, "MANIFEST-"},
+		"values that nothing names":     {[]string{"000005-1-900.values"}, "MANIFEST-"},
 		"a million files, no marker":    {[]string{"000005.sst", "MANIFEST-999000", "MANIFEST-1002000"}, ".MANIFEST-1002000"},
 		"a new disk":                    {[]string{"lost+found/x"}, ""},
 		"a cookie, settings and others": {[]string{".erlang.cookie", "rabbit@host.pid", "warren.conf", "cluster/node.pem", "etcd/member/snap/db", "damaged-20260101T000000/000005.sst"}, ""},

@@ -206,6 +206,30 @@ func TestHarmToAFileOfValuesIsReported(t *testing.T) {
 	}
 }
 
+// TestAPackedFileThatWasCutIsReportedAtTheStart: a follower reads no messages, and would count as a good copy.
+func TestAPackedFileThatWasCutIsReportedAtTheStart(t *testing.T) {
+	dir, o := t.TempDir(), smallOptions(t, nil)
+	s, err := Open(dir, o)
+	must(t, err)
+	s.appendEntries(1, 0, 4)
+	s.removeEntries(1, 0, 2)
+	s.sweepAll(t)
+	size := s.values.Size(1)
+	must(t, s.Close())
+	packed, err := filepath.Glob(filepath.Join(dir, "000001-1*"))
+	must(t, err)
+	for cut := range int64(2) {
+		must(t, os.Truncate(packed[0], size-cut))
+		var reported error
+		o.Stuck = func(err error) { reported = err }
+		s, err = Open(dir, o)
+		if must(t, err); errors.Is(reported, ErrDamaged) != (cut > 0) {
+			t.Errorf("without %d bytes: %v", cut, reported)
+		}
+		must(t, s.Close())
+	}
+}
+
 // TestSalvageGoesPastABadFileOfValues, whose inode cannot be read. A broker does not start then.
 func TestSalvageGoesPastABadFileOfValues(t *testing.T) {
 	const path = "data/000002.values"

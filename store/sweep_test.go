@@ -360,7 +360,7 @@ func TestAFullDiskIsSweptWithoutAFlush(t *testing.T) {
 func TestARemovalDuringARoundIsLeftToTheNext(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	var s *Store
-	s = openSmall(t, beforeCreating(fs, "000001-1.values", func() { s.removeEntries(1, 4, 6) }))
+	s = openSmall(t, beforeCreating(fs, "000001-1-", func() { s.removeEntries(1, 4, 6) }))
 	s.appendEntries(1, 0, 8)
 	s.removeEntries(1, 0, 2)
 	s.removeEntries(1, 7, 8)

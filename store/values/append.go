@@ -35,7 +35,7 @@ func (l *Log) Append(value []byte, sum uint32) Ref {
 		l.changed.Wait()
 	}
 	if l.head == nil {
-		l.head, l.headEnd = newFile(l.next, 0), 0
+		l.head, l.headEnd = newFile(l.next), 0
 		l.head.reusable = true
 		l.files[l.next], l.next = l.head, l.next+1
 	}

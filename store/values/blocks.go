@@ -48,7 +48,7 @@ func (s BlockSums) before(block int64, of Ref) uint32 {
 // ReadPart returns the bytes from..to of a value, without to. It reads and checks only their blocks. The caller owns the result.
 func (l *Log) ReadPart(ref Ref, sums BlockSums, from, to int64) ([]byte, error) {
 	if from < 0 || from > to || to > int64(ref.Length) {
-		return nil, l.unreadable(newFile(ref.File, 0), "the value at offset %d has no bytes %d to %d", ref.Offset, from, to)
+		return nil, l.unreadable(newFile(ref.File), "the value at offset %d has no bytes %d to %d", ref.Offset, from, to)
 	}
 	size := BlockSize(ref.Length)
 	first, end := from/size, (to+size-1)/size

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -65,14 +66,17 @@ func (l *Log) readTable(in *input) error {
 func (l *Log) Pack(number uint64, live []Ref) error {
 	slices.SortFunc(live, func(a, b Ref) int { return cmp.Compare(a.Offset, b.Offset) })
 	return l.withInput(number, func(in *input) error {
-		packed := newFile(number, in.of.packings+1)
+		packed := &file{number: number, packings: in.of.packings + 1, size: footerSize}
+		for _, ref := range live {
+			packed.size += int64(ref.Length) + rowSize
+		}
+		packed.name, packed.packedSize = fmt.Sprintf("%06d-%d-%d%s", number, packed.packings, packed.size, Ending), packed.size
 		path := l.path(packed)
 		out, err := l.FS.Create(path+unfinished, vfs.WriteCategoryUnspecified)
 		if err != nil {
 			return err
 		}
-		packed.size, err = l.writePacked(out, in, live)
-		if err = errors.Join(err, out.Close()); err != nil {
+		if err := errors.Join(l.writePacked(out, in, live), out.Close()); err != nil {
 			return errors.Join(err, l.unlink(path+unfinished))
 		}
 		if err := errors.Join(l.FS.Rename(path+unfinished, path), l.syncDir()); err != nil {
@@ -85,24 +89,23 @@ func (l *Log) Pack(number uint64, live []Ref) error {
 	})
 }
 
-// writePacked writes and syncs a packed file, and returns its size.
-func (l *Log) writePacked(out vfs.File, in *input, live []Ref) (size int64, err error) {
+// writePacked writes and syncs a packed file.
+func (l *Log) writePacked(out vfs.File, in *input, live []Ref) error {
 	var value, table []byte
 	for _, ref := range live {
 		value = slices.Grow(value[:0], int(ref.Length))[:ref.Length]
 		if _, err := l.readValue(in, ref, 0, value); err != nil {
-			return 0, err
+			return err
 		}
 		if _, err := out.Write(value); err != nil {
-			return 0, err
+			return err
 		}
-		size += int64(ref.Length)
 		table = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(table, ref.Offset), ref.Length)
 	}
 	table = binary.LittleEndian.AppendUint32(table, uint32(len(live)))
 	table = binary.LittleEndian.AppendUint32(table, Checksum(table))
 	if _, err := out.Write(table); err != nil {
-		return 0, err
+		return err
 	}
-	return size + int64(len(table)), out.Sync()
+	return out.Sync()
 }

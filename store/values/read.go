@@ -77,7 +77,7 @@ func (l *Log) readAt(in *input, dst []byte, at int64) error {
 func (l *Log) withInput(number uint64, use func(*input) error) (err error) {
 	f, in := l.acquire(number)
 	if f == nil {
-		return l.unreadable(newFile(number, 0), "it is missing")
+		return l.unreadable(newFile(number), "it is missing")
 	}
 	if in == nil {
 		in, err = l.openInput(f)

@@ -6,8 +6,8 @@
 //  3. Log.Read reads a value by its Ref, and checks it. Log.ReadPart does so for some of its bytes.
 //  4. Log.Remove drops a file, and Log.Pack the dead values of one. A Ref stays valid for as long as its value is kept.
 //
-// A file is called NUMBER.values, and is nothing but its values, one after another. One that was packed is called NUMBER-TIMES.values, and
-// ends with a table: see pack.go.
+// A file is called NUMBER.values, and is nothing but its values, one after another. One that was packed is called
+// NUMBER-TIMES-BYTES.values, and ends with a table: see pack.go. Its name has its size, so that a cut is found without a read.
 package values
 
 import (
@@ -37,7 +37,7 @@ const (
 )
 
 // Name matches the names of the log's files.
-var Name = regexp.MustCompile(`^(\d{6,18})(?:-(\d{1,9}))?\.values(\.tmp)?$`)
+var Name = regexp.MustCompile(`^(\d{6,18})(?:-(\d{1,9})(?:-(\d{1,18}))?)?\.values(\.tmp)?$`)
 
 // ErrUnreadable is returned, wrapped, for a value that is not where its Ref says: it was dropped, or its file is damaged.
 var ErrUnreadable = errors.New("a value cannot be read")
@@ -115,6 +115,7 @@ type file struct {
 	number, packings uint64
 	name             string
 	size             int64 // on the disk, once its writes are done
+	packedSize       int64 // as its name says
 	users            int   // who read or copy it
 	reusable         bool  // it was written since Open, and no other directory has a link to it
 }
@@ -132,6 +133,7 @@ func Open(o Options) (*Log, error) {
 			f := &file{name: name}
 			f.number, _ = strconv.ParseUint(part[1], 10, 64) // Name admits only numbers that fit
 			f.packings, _ = strconv.ParseUint(part[2], 10, 64)
+			f.packedSize, _ = strconv.ParseInt(part[3], 10, 64)
 			if info, err := o.FS.Stat(l.path(f)); err == nil {
 				f.size = info.Size()
 			} else if o.Salvage {
@@ -139,7 +141,7 @@ func Open(o Options) (*Log, error) {
 			} else {
 				return nil, err
 			}
-			l.found(f, part[3] == "")
+			l.found(f, part[4] == "")
 		}
 	}
 	return l, nil
@@ -156,12 +158,8 @@ func (l *Log) found(f *file, complete bool) {
 	}
 }
 
-func newFile(number, packings uint64) *file {
-	f := &file{number: number, packings: packings, name: fmt.Sprintf("%06d%s", number, Ending)}
-	if packings > 0 {
-		f.name = fmt.Sprintf("%06d-%d%s", number, packings, Ending)
-	}
-	return f
+func newFile(number uint64) *file {
+	return &file{number: number, name: fmt.Sprintf("%06d%s", number, Ending)}
 }
 
 func (l *Log) path(f *file) string { return l.FS.PathJoin(l.Dir, f.name) }
@@ -171,18 +169,21 @@ func (l *Log) unreadable(f *file, what string, values ...any) error {
 	return fmt.Errorf("file %s: %w: %s", l.path(f), ErrUnreadable, fmt.Sprintf(what, values...))
 }
 
-// Expect says that a file was written up to end, and returns ErrUnreadable if it is missing or shorter. A missing file keeps its number, so
-// that it can be put back. Call it before the first Append.
+// Expect says that a file was written up to end, and returns ErrUnreadable if it is missing or shorter, or shorter than packing left
+// it. A missing file keeps its number, so that it can be put back. Call it before the first Append.
 func (l *Log) Expect(number uint64, end int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.files[number]
 	if f == nil {
-		f = newFile(number, 0)
+		f = newFile(number)
 		l.files[number], l.next = f, max(l.next, number+1)
 		return l.unreadable(f, "it is missing")
 	}
-	if f.packings == 0 && f.size < end {
+	if f.packings > 0 {
+		end = f.packedSize
+	}
+	if f.size < end {
 		return l.unreadable(f, "it has %d bytes, and had %d when it was written", f.size, end)
 	}
 	return nil

@@ -233,7 +233,7 @@ func TestPackingKeepsReferences(t *testing.T) {
 		purge(t, l, false)
 	}
 	watched.Store(false)
-	if got := names(t, disk); got != "000001-2.values" || l.Size(1) != 2<<10+2*rowSize+footerSize {
+	if got := names(t, disk); got != "000001-2-2072.values" || l.Size(1) != 2<<10+2*rowSize+footerSize {
 		t.Error(got, l.Size(1))
 	}
 	if _, err := read(l, refs[0]); !errors.Is(err, ErrUnreadable) {
@@ -268,7 +268,7 @@ func rewrite(t testing.TB, fs vfs.FS, name string, change func([]byte) []byte) {
 
 // TestDamageIsNeverTakenForAValue: every changed byte and every cut of a file, packed or not, gives an error that names the file.
 func TestDamageIsNeverTakenForAValue(t *testing.T) {
-	for _, name := range []string{"000001.values", "000001-1.values"} {
+	for _, name := range []string{"000001.values", "000001-1-92.values"} {
 		whole, all := vfs.NewCrashableMem(), stored{}
 		l := open(t, whole)
 		var refs []Ref
