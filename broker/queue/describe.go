@@ -149,12 +149,17 @@ func (s *Set) Stats(id ID) (c Counts, st Stats, ok bool) {
 	return c, q.stats, true
 }
 
-// EachStored visits each queue with the number and total size of the messages it stores.
+// EachStored visits each queue with the number and total size of the messages it stores: those of Counts.Messages, as operators see them.
 func (s *Set) EachStored(visit func(id ID, vhost string, messages, bytes int64)) {
 	for id, q := range s.queues {
-		if !q.deleted {
-			visit(id, q.vhost, q.ready+q.unacked+q.waiting.Count+q.stream.Count(), q.bytes+q.held+q.waiting.Bytes+q.stream.Bytes)
+		if q.deleted {
+			continue
 		}
+		c, bytes := q.shown()
+		if q.config.AtLeastOnce {
+			bytes += q.outboxBytes
+		}
+		visit(id, q.vhost, int64(c.Messages()), bytes+q.bytes+q.waiting.Bytes+q.stream.Bytes)
 	}
 }
 
