@@ -38,19 +38,34 @@ func (m *model) passOn(e *modelEarly) bool {
 	return false
 }
 
+// takeOn has a queue that refuses a message answer for it, in place of another that it waits for.
+func (m *model) takeOn(e *modelEarly) {
+	for _, waiting := range m.early {
+		for i := range waiting {
+			if other := &waiting[i]; other.number != 0 && other.entry == e.entry && string(other.msg.RoutingKey) == string(e.msg.RoutingKey) {
+				e.number, other.number = other.number, 0
+			}
+		}
+	}
+}
+
 // arrive puts what has waited into its queue.
 func (m *model) arrive(q *modelQueue) {
 	from, entry, seq := m.from, m.entry, m.seq
 	waiting := m.early[q.id]
 	delete(m.early, q.id)
-	for _, e := range waiting {
+	for i := range waiting {
+		e := &waiting[i]
 		m.from, m.entry, m.seq = e.from, e.entry, e.seq
 		m.arrived++
-		m.waited = &e
-		b := &burst{channel: e.channel, number: e.number, targets: []ID{q.id}, messages: []message.Message{e.msg}}
+		m.waited = e
 		refused := m.refuses(q, &e.msg)
+		if refused && m.format >= format.V3 {
+			m.takeOn(e)
+		}
+		b := &burst{channel: e.channel, number: e.number, targets: []ID{q.id}, messages: []message.Message{e.msg}}
 		m.hand(b, 0, refused, m.mayTurnAway(q.id))
-		if refused || !m.passOn(&e) {
+		if refused || !m.passOn(e) {
 			m.confirm(b, 0, refused)
 		}
 	}

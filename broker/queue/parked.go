@@ -73,14 +73,18 @@ func (w *parkedRuns) answered(e *parkedRun) bool {
 }
 
 // parkRun parks a run for a queue that is not here, and notifies the leader of the first such run. all is the result in the run's other
-// queues so far; the updated result is returned. Only one of the missing queues owes the confirm, initially the first; see transferConfirm.
+// queues so far; the updated result is returned. Only one of the missing queues owes the confirm, initially the first; see transferConfirm
+// and takeConfirm. From format.V3 on there must then be room for the others too.
 func (s *Set) parkRun(p *publish, id ID, number uint64, r runs.Run, all publishResult) publishResult {
 	head, err := message.HeadOf(p.records[r.Offset-p.at:])
-	pieces := uint32(1)
+	pieces, queues := uint32(1), int64(1)
 	if p.confirm && s.format >= format.V3 && s.missing(p) > 1 {
 		pieces = r.Count // each message is confirmed separately
+		if all == taken {
+			queues = int64(s.missing(p))
+		}
 	}
-	if err != nil || s.parked.count+int(pieces) > parkedMost && !s.mustWait(p, head) {
+	if err != nil || int64(pieces)*queues > int64(parkedMost-s.parked.count) && !s.mustWait(p, head) {
 		return refused
 	}
 	if !p.confirm || all != taken {
@@ -145,17 +149,10 @@ func (s *Set) missing(p *publish) (n int) {
 // transferConfirm passes the duty to confirm a message, which has reached one queue, to another queue for which it is still parked and
 // which may refuse it. It reports whether there is such a queue.
 func (s *Set) transferConfirm(e *parkedRun) bool {
-	if e.number == 0 || e.Count != 1 || s.format < format.V3 {
+	if e.number == 0 {
 		return false
 	}
-	var next *parkedRun
-	to := ID(0)
-	for id, waiting := range s.parked.queues {
-		at, found := slices.BinarySearchFunc(waiting, e, func(a parkedRun, b *parkedRun) int { return a.Place().Compare(b.Place()) })
-		if found && waiting[at].Count == 1 && waiting[at].number == 0 && (next == nil || id < to) {
-			next, to = &waiting[at], id
-		}
-	}
+	next := s.parkedElsewhere(e, false)
 	if next == nil {
 		return false
 	}
@@ -163,6 +160,31 @@ func (s *Set) transferConfirm(e *parkedRun) bool {
 		s.parked.batches[batchKey{e.to, e.seq}]++
 	}
 	return true
+}
+
+// takeConfirm takes the duty to answer for a message, which a queue has refused, from the queue that would confirm it later. It reports
+// whether there is such a queue.
+func (s *Set) takeConfirm(e *parkedRun) bool {
+	owing := s.parkedElsewhere(e, true)
+	if owing != nil {
+		e.number, owing.number = owing.number, 0
+	}
+	return owing != nil
+}
+
+// parkedElsewhere returns e's message as it is parked for the lowest queue that owes its confirm, or that does not; nil if there is none.
+func (s *Set) parkedElsewhere(e *parkedRun, owes bool) (same *parkedRun) {
+	if e.Count != 1 || s.format < format.V3 {
+		return nil
+	}
+	lowest := ID(0)
+	for id, waiting := range s.parked.queues {
+		at, found := slices.BinarySearchFunc(waiting, e, func(a parkedRun, b *parkedRun) int { return a.Place().Compare(b.Place()) })
+		if found && waiting[at].Count == 1 && (waiting[at].number != 0) == owes && (same == nil || id < lowest) {
+			same, lowest = &waiting[at], id
+		}
+	}
+	return same
 }
 
 // enqueueParked enqueues the runs that were parked for a queue.

@@ -33,3 +33,19 @@ func TestANumberedMessageBehindTooManyThatWait(t *testing.T) {
 		t.Errorf("%d messages are confirmed, and the queue has %d", parkedMost+2, c.Ready)
 	}
 }
+
+// TestAMessageThatMayWaitForOnlyOneOfItsQueuesIsRefused, and not confirmed later by that one.
+func TestAMessageThatMayWaitForOnlyOneOfItsQueuesIsRefused(t *testing.T) {
+	w, key, m := newWorld(t), SessionKey{1, 1}, plain("")
+	w.do(key, &Raise{Format: format.V3})
+	var b Batch
+	for n := range parkedMost - 1 {
+		b.Publish(uint16(n%2), 0, []ID{1}, &m)
+	}
+	b.Publish(1, 1, []ID{2, 3}, &m)
+	said := append(w.apply(batchOf(key, 0, &b)), w.do(key, declare(2, nil), declare(3, nil))...)
+	said = slices.DeleteFunc(said, func(e Effect) bool { return e.Kind == Unknown })
+	if len(said) != 1 || said[0].Kind != Refuse {
+		t.Errorf("%+v", said)
+	}
+}

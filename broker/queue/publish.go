@@ -125,6 +125,9 @@ const (
 // A batch that was already applied is answered again, since the first answer may have been lost. The repeated answer has Redelivered set,
 // so that a session that received the first one does not count both.
 func (s *Set) respond(p *publish, number uint64, count uint32, all publishResult) uint64 {
+	if all == refused && !p.confirm && p.waited != nil && s.takeConfirm(p.waited) {
+		p.confirm, number = true, p.waited.number
+	}
 	if !p.confirm {
 		return 0
 	}

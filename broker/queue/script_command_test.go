@@ -36,6 +36,7 @@ import (
 //	leave      ch=1 r=0 seen=CONSUMER:NUMBER,..
 //	down       s=FROM-TO node=1 r=0 lost
 //	forwarded  q=1 n=FROM-TO
+//	heard      seq=
 //	unsent     n=FROM-TO
 //	identify   vhost= user=
 //	meter      +on
@@ -240,6 +241,8 @@ func (s *script) add(b *Batch, name string, a args, input string) {
 		b.Add(&Extend{Queue: q, Ms: uint32(a.number("for", 0))})
 	case "tick":
 		b.Add(&Tick{})
+	case "heard":
+		b.Add(&Heard{Seq: uint64(a.number("seq", 0))})
 	case "unsent":
 		from, to := a.span("n")
 		b.Add(&Unsent{Numbers: Numbers{spans: []span{{from, to}}}})
