@@ -98,7 +98,7 @@ type Rates struct {
 	busy busy
 
 	mu          sync.Mutex
-	turn        int64 // Turn of the Catalog that the limits were read from
+	followed    *topology.Catalog // the last that Follow was given; nil: none
 	all         map[Key]*Rate
 	named       map[string]*Rate // the same, by shared name
 	division    *shares.Node     // nil: the limits are not shared
@@ -123,6 +123,12 @@ func (r *Rates) Of(c *topology.Catalog, k Key) *Rate {
 	defer r.mu.Unlock()
 	if rate := r.all[k]; rate != nil {
 		return rate
+	}
+	if r.followed != nil && r.followed.Revision > c.Revision { // Follow will not come again for that change
+		c = r.followed
+		if limit = k.limit(c); limit == 0 {
+			return nil
+		}
 	}
 	return r.add(k, k.whole(c), limit)
 }
@@ -158,11 +164,10 @@ func (r *Rates) Follow(change topology.Change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.forget(change.Queues)
-	c := change.Catalog
-	if r.turn == c.Turn {
+	before, c := r.followed, change.Catalog
+	if r.followed = c; before != nil && before.Turn == c.Turn {
 		return
 	}
-	r.turn = c.Turn
 	for k, rate := range r.all {
 		limit := k.limit(c)
 		rate.set(limit, r.share(rate.whole))
