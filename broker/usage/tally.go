@@ -25,7 +25,8 @@ type Tally struct {
 type tallied struct {
 	queue.Usage
 	connections int64
-	since       time.Time // connection time is counted up to here
+	connected   time.Duration // of all connections; not rounded, since they may come and go more often than once a millisecond
+	since       time.Time     // connected is counted up to here
 }
 
 // Counts reports whether anything is counted at the moment.
@@ -69,7 +70,7 @@ func (t *Tally) of(a queue.Account) *tallied {
 // advance counts the time for which connections were open.
 func (of *tallied) advance(now time.Time, spanMax time.Duration) {
 	if span := now.Sub(of.since); of.connections > 0 {
-		of.ConnectionMs += of.connections * min(span, cmp.Or(spanMax, span)).Milliseconds()
+		of.connected += time.Duration(of.connections) * min(span, cmp.Or(spanMax, span))
 	}
 	of.since = now
 }
@@ -80,6 +81,7 @@ func (t *Tally) Take(now time.Time) (list []queue.AccountUsage) {
 	defer t.mu.Unlock()
 	for a, of := range t.accounts {
 		of.advance(now, t.SpanMax)
+		of.ConnectionMs, of.connected = of.ConnectionMs+of.connected.Milliseconds(), 0
 		if of.Usage != (queue.Usage{}) {
 			list = append(list, queue.AccountUsage{Account: a, Usage: of.Usage})
 			of.Usage = queue.Usage{}

@@ -120,3 +120,19 @@ func TestTotalsKeepAccountsThatAreKnown(t *testing.T) {
 		}
 	}
 }
+
+// TestConnectionsThatComeAndGoQuickly take no time from the account's others.
+func TestConnectionsThatComeAndGoQuickly(t *testing.T) {
+	var tally Tally
+	now := time.Unix(1000, 0)
+	tally.Connect(ann, 100, now)
+	for range 1000 {
+		for _, more := range []int64{1, -1} {
+			tally.Connect(ann, more, now)
+			now = now.Add(500 * time.Microsecond)
+		}
+	}
+	if got := tally.Take(now); len(got) != 1 || got[0].ConnectionMs != 100_500 {
+		t.Errorf("100 connections for a second, and one for half of it, count as %v", got)
+	}
+}
