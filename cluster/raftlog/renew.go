@@ -64,18 +64,23 @@ func (a *applier) renew(r *renewal) {
 		r.done(err)
 		return
 	}
-	time.AfterFunc(renewRest*time.Since(began), func() {
-		if a.member.Do(func() { a.renew(r) }) != nil {
-			r.done(oplog.ErrClosed)
-		}
+	h, rest := a.member.host, renewRest*time.Since(began)
+	h.running.Go(func() { // the group serves meanwhile
+		h.Store.MakeRoom()
+		time.AfterFunc(rest, func() {
+			if a.member.Do(func() { a.renew(r) }) != nil {
+				r.done(oplog.ErrClosed)
+			}
+		})
 	})
 }
 
-// renewAll rewrites the live bytes of the entries from..to, except for unreadable ones.
+// renewAll rewrites the live bytes of the entries from..to, except for unreadable ones. Like packing, it writes before the old bytes are
+// freed, and leaves the store's reserve.
 func (a *applier) renewAll(from, to uint64, r *renewal) error {
 	live := map[uint64][]oplog.Span{}
 	a.machine.Live(from, to+1, func(s oplog.Span) { live[s.Index] = append(live[s.Index], s) })
-	b := a.entries.NewBatch()
+	b, disk := a.entries.NewBatch(), a.member.host.Store
 	for index, spans := range live {
 		switch _, err := a.entries.RenewTo(b, index, spans, r.change); {
 		case err == nil, errors.Is(err, pebble.ErrNotFound): // an absent entry has nothing to rewrite
@@ -90,7 +95,12 @@ func (a *applier) renewAll(from, to uint64, r *renewal) error {
 		b.Close()
 		return nil
 	}
+	if 2*uint64(b.Len()) > disk.Spare() { // copies count twice, like an intake
+		b.Close()
+		return errNoRoom
+	}
 	a.cache.forget(from, to)
-	a.member.host.Store.CommitAndWait(b) // the broker does not repeat a finished pass after a crash
+	disk.CommitAndWait(b) // the broker does not repeat a finished pass after a crash
+	a.reclaim()
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 // The disk alarm blocks publishers, but not the data sent to a member that has been away. If that data does not fit, the member gives up
 // its outdated copy like a damaged one: only when the group has released it. It is then sent the live data, repeatedly until that fits.
 
-var errNoRoom = errors.New("raftlog: the disk has no room for what the stream brings")
+var errNoRoom = errors.New("raftlog: the disk has too little room")
 
 const (
 	// roomPause is how long the sender of a snapshot that did not fit is kept waiting, since it retries immediately.
