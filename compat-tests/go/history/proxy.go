@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -25,10 +26,15 @@ type proxy struct {
 	target   string
 
 	mu    sync.Mutex // guards what follows
-	now   proxyMode
-	whose func(net.Conn) bool    // selects the incoming connections that the mode applies to; nil: all
+	rule  *rule
 	again *sync.Cond             // with mu: signals a change
 	conns map[net.Conn]proxyMode // incoming connections, with their modes
+}
+
+// rule is a mode for some connections. The others are open.
+type rule struct {
+	mode  proxyMode
+	whose func(net.Conn) bool // selects the incoming connections; nil: all
 }
 
 func newProxy(target string) (*proxy, error) {
@@ -36,7 +42,7 @@ func newProxy(target string) (*proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &proxy{listener: l, target: target, conns: map[net.Conn]proxyMode{}}
+	p := &proxy{listener: l, target: target, rule: &rule{}, conns: map[net.Conn]proxyMode{}}
 	p.again = sync.NewCond(&p.mu)
 	go p.accept()
 	return p, nil
@@ -47,24 +53,31 @@ func (p *proxy) addr() string { return p.listener.Addr().String() }
 func (p *proxy) set(w proxyMode) { p.setFor(w, nil) }
 
 func (p *proxy) setFor(w proxyMode, whose func(net.Conn) bool) {
+	r := &rule{w, whose}
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.now, p.whose = w, whose
-	for in := range p.conns {
-		p.treat(in)
+	p.rule = r
+	conns := slices.Collect(maps.Keys(p.conns))
+	p.mu.Unlock()
+	for _, in := range conns {
+		p.treat(in, r)
 	}
-	p.again.Broadcast()
 }
 
-// treat applies the current mode to a connection.
-func (p *proxy) treat(in net.Conn) {
-	p.conns[in] = open
-	if p.whose == nil || p.whose(in) {
-		p.conns[in] = p.now
+// treat applies a rule to a connection, unless either is gone. Selecting is slow, and must not hold up the other connections.
+func (p *proxy) treat(in net.Conn, r *rule) {
+	mode := open
+	if r.whose == nil || r.whose(in) {
+		mode = r.mode
 	}
-	if p.conns[in] == cut {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, there := p.conns[in]; !there || r != p.rule {
+		return
+	}
+	if p.conns[in] = mode; mode == cut {
 		_ = in.Close()
 	}
+	p.again.Broadcast()
 }
 
 func (p *proxy) accept() {
@@ -79,7 +92,8 @@ func (p *proxy) accept() {
 			continue
 		}
 		p.mu.Lock()
-		p.treat(in)
+		p.conns[in] = held // until it is treated
+		go p.treat(in, p.rule)
 		p.mu.Unlock()
 		go p.carry(in, in, out)
 		go p.carry(in, out, in)
@@ -94,7 +108,9 @@ func (p *proxy) carry(in, from, to net.Conn) {
 		if err != nil {
 			break
 		}
-		p.wait(in)
+		if p.wait(in) == cut {
+			break
+		}
 		if _, err := to.Write(buffer[:n]); err != nil {
 			break
 		}
@@ -106,13 +122,17 @@ func (p *proxy) carry(in, from, to net.Conn) {
 	p.again.Broadcast()
 }
 
-// wait blocks while a connection is held.
-func (p *proxy) wait(in net.Conn) {
+// wait blocks while a connection is held, and returns its mode: cut if it has ended.
+func (p *proxy) wait(in net.Conn) proxyMode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.conns[in] == held {
 		p.again.Wait()
 	}
+	if mode, there := p.conns[in]; there {
+		return mode
+	}
+	return cut
 }
 
 // owns reports whether the node's process has the other end of a connection on this machine.
