@@ -104,11 +104,11 @@ func (l list) shares() (ring []share) {
 	slices.SortFunc(bindings, func(a, b *Binding) int {
 		return cmp.Or(cmp.Compare(a.Rank, b.Rank), a.Target.compare(b.Target), strings.Compare(a.Key, b.Key))
 	})
-	seen := map[*Target]bool{}
+	seen := map[Target]bool{}
 	end := 0
 	for _, b := range bindings {
-		if !seen[b.Target] {
-			seen[b.Target] = true
+		if !seen[*b.Target] {
+			seen[*b.Target] = true
 			end += b.weight
 			ring = append(ring, share{end: end, target: b.Target})
 		}
@@ -205,7 +205,7 @@ func (x *modulusHash) ByKey() bool { return true }
 func (l list) targets() (all []*Target) {
 	l.each(func(t *Target) { all = append(all, t) })
 	slices.SortFunc(all, (*Target).compare)
-	return slices.Compact(all)
+	return slices.CompactFunc(all, func(a, b *Target) bool { return *a == *b })
 }
 
 // Match implements Index.

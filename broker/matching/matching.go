@@ -19,7 +19,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Target is the destination of a binding. Bindings with the same destination share one Target.
+// Target is the destination of a binding. Bindings with the same destination have equal Targets, as a rule the same one.
 type Target struct {
 	Name     string
 	Exchange bool   // an exchange, else a queue

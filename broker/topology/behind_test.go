@@ -3,6 +3,7 @@ package topology
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -189,5 +190,77 @@ func TestWhatIsMadeAgainInOneStepIsNewer(t *testing.T) {
 		if user, vhost, want := c.User("a").NewerThan(first), c.VHost("a").NewerThan(first), created > first; user != want || vhost != want {
 			t.Errorf("step %d: the user is newer: %v, the vhost: %v", i, user, vhost)
 		}
+	}
+}
+
+// TestANodeThatFollowsInLeapsRoutesAsOneThatStarts, also if the metadata were copied in between; and its earlier Catalogs stay as they were.
+func TestANodeThatFollowsInLeapsRoutesAsOneThatStarts(t *testing.T) {
+	for seed := range uint64(10) {
+		random, w := rand.New(rand.NewPCG(3, seed)), newWorld(t)
+		c := w.Catalog()
+		had, _ := w.pairs()
+		for leap := range 30 {
+			for range 1 + random.IntN(30) {
+				w.anyChange(random)
+			}
+			pairs, revision := w.pairs()
+			e, copied := meta.Event{Revision: revision}, random.IntN(5) == 0
+			for key := range had {
+				if _, stays := pairs[key]; !stays {
+					e.Changes = append(e.Changes, meta.KV{Key: key, Revision: revision})
+				}
+			}
+			for key, kv := range pairs {
+				if copied || had[key].Revision != kv.Revision {
+					e.Changes = append(e.Changes, kv)
+				}
+			}
+			slices.SortFunc(e.Changes, func(a, b meta.KV) int { return strings.Compare(a.Key, b.Key) })
+			before := dumpHidden(c)
+			change, err := build(c, e, w.Node)
+			if w.must(err); dumpHidden(c) != before {
+				t.Fatalf("seed %d, leap %d: the earlier Catalog has changed", seed, leap)
+			}
+			c, had = change.Catalog, pairs
+			want := dumpHidden(open(t, meta.NewMemory(slices.Collect(maps.Values(pairs)), revision)).Catalog())
+			for _, got := range []string{dumpHidden(c), dumpHidden(w.Catalog())} {
+				if got != want {
+					t.Fatalf("seed %d, leap %d: it has\n%s\none that starts has\n%s", seed, leap, got, want)
+				}
+			}
+		}
+	}
+}
+
+// anyChange is randomChange with more kinds of exchanges, and with policies, permissions and the vhost itself. It may be refused.
+func (w *world) anyChange(random *rand.Rand) {
+	pick := func(words string) string { list := strings.Fields(words); return list[random.IntN(len(list))] }
+	x := pick("x0 x1 x2 x3 x4")
+	switch n := random.IntN(200); {
+	case n == 0:
+		_, _ = w.DeleteVHost(ctx, "/")
+		_, _ = w.PutVHost(ctx, "/", nil)
+	case n < 4:
+		_, _ = w.DeleteUser(ctx, "u")
+	case n < 10:
+		_, _ = w.PutUser(ctx, "u", func(*UserRecord) error { return nil })
+		_, _ = w.PutPermission(ctx, "/", "u", x, x, x)
+		_, _ = w.PutTopicPermission(ctx, "/", "u", x, x, x)
+	case n < 20:
+		w.policy(pick("a b op"), pick("all queues exchanges"), pick(". 1 [23]"), random.Int64N(2), fmt.Sprintf(`{"alternate-exchange":%q,"max-length":%d}`, x, n))
+	case n < 25:
+		name := pick("a b op")
+		_, _ = w.DeletePolicy(ctx, "/", name, name == "op")
+	case n < 55:
+		kind := pick("x-consistent-hash x-modulus-hash x-delayed-message x-delayed-message x-message-deduplication x-recent-history")
+		_ = w.declareExchange(x, kind, func(d *ExchangeDeclaration) {
+			d.Arguments = fields("x-delayed-type", pick("x-consistent-hash x-modulus-hash"), "x-cache-size", int32(10))
+		})
+	case n < 100:
+		_ = w.Bind(ctx, to(x, pick("q0 q1 q2"), pick("1 2 3")), &actor{}, nil)
+	case n < 115:
+		_ = w.Bind(ctx, toX(x, pick("x0 x1"), pick("1 2 3")), &actor{}, nil)
+	default:
+		w.randomChange(random)
 	}
 }

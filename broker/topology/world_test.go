@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -242,7 +243,8 @@ func policyName(p *Policy) string {
 }
 
 func dumpExchange(b *strings.Builder, x *Exchange) {
-	fmt.Fprintf(b, " exchange %q %+v alternate %q policy %v\n", x.Name, x.ExchangeRecord, x.Alternate, policyName(x.Policy))
+	record, _ := json.Marshal(x.ExchangeRecord)
+	fmt.Fprintf(b, " exchange %q %s alternate %q policy %v\n", x.Name, record, x.Alternate, policyName(x.Policy))
 	x.Outgoing(func(e *Edge) bool { fmt.Fprintf(b, "  to %q\n", e.key); return true })
 	x.Incoming(func(e *Edge) bool { fmt.Fprintf(b, "  from %q\n", e.key); return true })
 	for _, key := range []string{"", "a", "b", "a.b", "k"} {
