@@ -111,3 +111,62 @@ func TestBusySourcesAreRemembered(t *testing.T) {
 		}
 	}
 }
+
+// TestALetterThatIsDoubtedIsFlagged when it is delivered.
+func TestALetterThatIsDoubtedIsFlagged(t *testing.T) {
+	w, key, m := newWorld(t), SessionKey{1, 1}, plain("")
+	w.do(key, &Raise{Format: format.V3}, declare(1, nil))
+	send := func(first, last uint64) {
+		var b Batch
+		for n := first; n <= last; n += 2 {
+			m.Flags, m.Letter = message.FlagLetter, message.Letter{Source: 9, Number: n, Floor: 1}
+			b.Publish(1, 0, []ID{1}, &m)
+		}
+		w.apply(batchOf(key, 0, &b))
+	}
+	send(2, 4*spansMax)
+	w.do(key, &Purge{Queue: 1})
+	send(4, 4)
+	if got := w.do(key, &Get{Queue: 1, Consumer: 1, Request: 1}); got[0].Kind != Got || !got[0].Redelivered {
+		t.Errorf("%+v", got)
+	}
+}
+
+// TestAGroupThatBeginsEmptyIsANewSource: targets may remember the letters of a log that was lost.
+func TestAGroupThatBeginsEmptyIsANewSource(t *testing.T) {
+	var sources [2]uint64
+	for i := range sources {
+		w := newWorld(t)
+		w.now += int64(i)
+		w.do(SessionKey{}, &TakeOver{}, declare(1, nil))
+		before, _ := w.set.Origin(1)
+		w.set = restored(t, snapshot(t, w.set), w.account)
+		w.now += 5
+		w.do(SessionKey{}, &TakeOver{})
+		if after, _ := w.set.Origin(1); after.Source != before.Source {
+			t.Errorf("the source %d is %d under the next leader", before.Source, after.Source)
+		}
+		sources[i] = before.Source
+	}
+	if sources[0] == sources[1] {
+		t.Error("two logs have the same source")
+	}
+}
+
+// TestTheLettersOfAQueueThatBeginsAnewKeepTheirExchange, though the queue has none now.
+func TestTheLettersOfAQueueThatBeginsAnewKeepTheirExchange(t *testing.T) {
+	w := newWorld(t)
+	var b Batch
+	b.Add(&Raise{Format: format.V3})
+	b.Add(declare(1, func(c *Config) { c.MaxLength, c.DeadLetter, c.DeadLetterExchange = 0, true, "x" }))
+	b.Publish(1, 0, []ID{1}, new(plain("")))
+	b.Add(&Delete{Queue: 1})
+	b.Add(declare(1, nil))
+	w.apply(batchOf(SessionKey{}, 0, &b))
+	if o, _ := w.set.Origin(1); o.Config.DeadLetterExchange != "x" {
+		t.Errorf("%+v", o)
+	}
+	if first, next := w.set.OutboxNumbers(1); next != first+1 {
+		t.Errorf("the letter has the number %d, and the next gets %d", first, next)
+	}
+}

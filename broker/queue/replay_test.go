@@ -151,3 +151,13 @@ func TestSnapshotTellsWhatItsWriterSays(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// TestASnapshotHasTheRevisionsThatALeaderWaitsFor: without the first it would take a new queue for deleted, and drop its parked messages.
+func TestASnapshotHasTheRevisionsThatALeaderWaitsFor(t *testing.T) {
+	w := newWorld(t)
+	w.do(SessionKey{}, &Knows{Revision: 7}, &Filed{Revision: 8})
+	s := restored(t, snapshot(t, w.set), w.account)
+	if _, filed := s.Usage(); s.Revision() != 7 || filed != 8 {
+		t.Errorf("the revisions are %d and %d", s.Revision(), filed)
+	}
+}

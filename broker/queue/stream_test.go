@@ -101,7 +101,9 @@ func TestAReaderGoesOnAfterALongScan(t *testing.T) {
 	if offsetsFor(1, w.do(reading, readerFrom(1, 0, scanMax+1))) != nil {
 		t.Fatal("the scan is not interrupted")
 	}
-	w.set = restored(t, snapshot(t, w.set), w.account)
+	if w.set = restored(t, snapshot(t, w.set), w.account); !w.set.queues[1].scanning {
+		t.Error("the snapshot lacks the scan")
+	}
 	if w.now++; offsetsFor(1, w.do(reading, &Tick{})) == nil {
 		t.Error("the scan does not go on")
 	}
