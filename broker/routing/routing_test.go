@@ -370,3 +370,19 @@ func TestAnExchangeThatPicksOneLooksAtNoFurtherKeys(t *testing.T) {
 		}
 	}
 }
+
+// TestALongRouteLeavesNothingToTheNext, and has the queue of a group that it reaches last only once.
+func TestALongRouteLeavesNothingToTheNext(t *testing.T) {
+	for range 20 { // a pool may drop what it is given
+		w := walk{route: &Route{}}
+		for id := range uint64(2 * searchMax) {
+			if !w.route.add(&matching.Target{Queue: id}, &w.queues) {
+				t.Fatalf("queue %d is left out", id)
+			}
+		}
+		if last := (&matching.Target{Queue: 99, Group: 1}); !w.route.add(last, &w.queues) || w.route.add(last, &w.queues) {
+			t.Fatalf("the route is %v", w.route.Groups)
+		}
+		w.end()
+	}
+}
