@@ -34,3 +34,20 @@ func BenchmarkDownstream(b *testing.B) {
 		v.Downstream("a/1")
 	}
 }
+
+// TestAnExchangeWaitsForAllThatDeduplicateBeforeIt, the first on the way first; in an earlier Catalog for those that it had.
+func TestAnExchangeWaitsForAllThatDeduplicateBeforeIt(t *testing.T) {
+	w := newWorld(t)
+	for _, name := range []string{"second", "first"} {
+		w.exchange(name, "x-message-deduplication", func(d *ExchangeDeclaration) { d.Arguments = fields("x-cache-size", int32(1)) })
+	}
+	w.bind(toX("first", "second", ""), toX("second", "amq.fanout", ""))
+	before := w.Catalog()
+	w.must(w.DeleteExchange(ctx, "/", "second", false, &actor{}, nil))
+	if got := before.PassingExchange("/", "amq.fanout", false); len(got) != 2 || got[0].Name != "first" || got[1].Name != "second" {
+		t.Errorf("it waits for %v", got)
+	}
+	if got := w.Catalog().PassingExchange("/", "amq.fanout", false); len(got) != 0 {
+		t.Errorf("without a way to it, it waits for %v", got)
+	}
+}

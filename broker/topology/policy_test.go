@@ -365,3 +365,14 @@ func TestAStreamsPolicyGoesBeforeItsArguments(t *testing.T) {
 		}
 	}
 }
+
+// TestAQueueMayExpireAfterItsPolicyHasGone, since its group learns of that later.
+func TestAQueueMayExpireAfterItsPolicyHasGone(t *testing.T) {
+	w := newWorld(t)
+	w.queue("q")
+	w.policy("p", "all", "", 0, `{"expires":1000}`)
+	w.policy("p", "all", "", 0, `{"max-length":1}`)
+	if !w.vhost().Queue("q").MayExpire() {
+		t.Error("it is taken to last")
+	}
+}
