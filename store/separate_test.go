@@ -50,8 +50,9 @@ func entryValue(n uint64, size int) []byte {
 func (s *Store) appendEntries(group, from, to uint64) {
 	b := s.NewBatch()
 	for index := from; index < to; index++ {
-		value := entryValue(index, 4<<10)
-		b.SetEntry(entryKey(group, index), value[:1], value[1:])
+		key, value := entryKey(group, index), entryValue(index, 4<<10)
+		b.SetEntry(key, value[:1], value[1:])
+		clear(key) // it was only borrowed
 	}
 	s.CommitAndWait(b)
 }
@@ -250,6 +251,23 @@ func TestSalvageGoesPastABadFileOfValues(t *testing.T) {
 	must(t, s.Close())
 }
 
+// TestSalvageRemovesNoValues, although their references are in a log that is lost: it may yet be put back.
+func TestSalvageRemovesNoValues(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openSmall(t, fs)
+	s.appendEntries(1, 0, 4)
+	must(t, s.Close())
+	for _, name := range filesOf(t, fs, ".log") {
+		must(t, fs.Remove(name))
+	}
+	s, err := Open("data", Options{FS: fs, ReadOnly: true, Salvage: true})
+	must(t, err)
+	s.wantEntries(t, s.DB, 0)
+	if must(t, s.Close()); valueBytes(t, fs) != 4*4<<10 {
+		t.Errorf("%d bytes are left", valueBytes(t, fs))
+	}
+}
+
 // TestADamagedTableFreesNoValues, whether the block has references or says where to look for them: it may yet be put back.
 func TestADamagedTableFreesNoValues(t *testing.T) {
 	const count = 400
@@ -264,8 +282,8 @@ func TestADamagedTableFreesNoValues(t *testing.T) {
 		fs := copyOf(whole)
 		flip(t, fs, table, at, 1)
 		s = openSmall(t, fs)
-		must(t, s.free(s.valueFiles.sealedFiles())) // as if the damage had come after they were found sparse
 		s.sweepAll(t)
+		must(t, s.free(s.valueFiles.sealedFiles())) // as if the damage had come after they were found sparse
 		if _, err := s.entriesIn(s.DB); (err == nil) != (at == 10) {
 			t.Errorf("damage at %d: %v", at, err)
 		}

@@ -22,8 +22,8 @@ func TestWhatIsDeadIsFreedInRanges(t *testing.T) {
 		t.Fatalf("%d segments", full)
 	}
 	s.Account(20, 100)
-	if dead := s.Free(0); len(dead) != 0 {
-		t.Error("freed before a snapshot", dead)
+	if dead := s.Free(s.Snapshot()[0].Last - 1); len(dead) != 0 {
+		t.Error("freed before a snapshot covers all of it", dead)
 	}
 	dead := s.Free(40)
 	if len(dead) != 2 || dead[0].First != 1 || dead[1].Last != 40 || dead[0].Last >= 20 || dead[1].First <= 20 {
