@@ -3,8 +3,10 @@ package raftlog
 import (
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -39,5 +41,41 @@ func TestOverwrittenEntriesLeaveTheMemory(t *testing.T) {
 	l.append([]*raftpb.Entry{{Index: new(uint64(1))}})
 	if l.recent[:2][1] != nil {
 		t.Error("the second is still referred to")
+	}
+}
+
+// TestNothingIsRememberedOfEntriesThatMayBeReplaced: those from before a start are read from the disk, and need not be committed.
+func TestNothingIsRememberedOfEntriesThatMayBeReplaced(t *testing.T) {
+	n := start(t, vfs.NewMem(), Options{})
+	defer n.stop()
+	l := &raftLog{entries: entries.New(n.store, 1), last: 3}
+	for term := uint64(1); term <= 2; term++ {
+		b := n.store.NewBatch()
+		for index := uint64(1); index <= l.last; index++ {
+			l.entries.AppendTo(b, &entries.Entry{Index: index, Term: term, Data: []byte("too long")})
+		}
+		n.store.CommitLazily(b)
+		for _, index := range []uint64{2, 1, 2} {
+			if got, err := l.Term(index); got != term {
+				t.Errorf("term %d: entry %d is of term %d: %v", term, index, got, err)
+			}
+		}
+		for _, index := range []uint64{2, 1, 2} {
+			if list, err := l.Entries(index, l.last+1, 1); err != nil || list[0].GetTerm() != term {
+				t.Errorf("term %d: %v, %v", term, list, err)
+			}
+		}
+	}
+}
+
+// TestEntriesStayInMemoryUntilTheyAreApplied, however large: raft may ask for them before the round's batch is in the store.
+func TestEntriesStayInMemoryUntilTheyAreApplied(t *testing.T) {
+	var l raftLog
+	for index := uint64(1); index <= 3; index++ {
+		l.append([]*raftpb.Entry{{Index: &index, Data: make([]byte, recentBytes)}})
+		l.handed = 1
+	}
+	if first := l.recentFirst(); first != 2 {
+		t.Errorf("those from %d on are in memory", first)
 	}
 }
