@@ -125,10 +125,7 @@ func (d *disk) mayCreate(name string) error {
 		return nil
 	}
 	d.rewrites.mu.Lock()
-	var files []string
-	for _, file := range d.rewrites.files {
-		files = append(files, file)
-	}
+	files := slices.Collect(maps.Values(d.rewrites.files))
 	d.rewrites.mu.Unlock()
 	for _, file := range files {
 		if d.lacksRoomToRewrite(file) {

@@ -152,10 +152,8 @@ func markerName(marker, value string) string { return markerPrefix + marker + ".
 // firstDataFile returns the name of a table, a blob file or a file of the value log; "" if there is none.
 func firstDataFile(names []string) string {
 	for _, name := range names {
-		for _, ending := range []string{".sst", blobEnding} {
-			if strings.HasSuffix(name, ending) || values.Name.MatchString(name) {
-				return name
-			}
+		if strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, blobEnding) || values.Name.MatchString(name) {
+			return name
 		}
 	}
 	return ""

@@ -78,11 +78,7 @@ func (d *disk) failOn(err error) error {
 // Create implements vfs.FS.
 func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if strings.HasPrefix(d.PathBase(name), markerPrefix) {
-		dir, err := d.OpenDir(d.PathDir(name))
-		if err != nil {
-			return nil, err
-		}
-		if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+		if err := syncDirIn(d, d.PathDir(name)); err != nil {
 			return nil, err
 		}
 	}

@@ -9,13 +9,6 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// migrations upgrade a pre-release format to the next one; a directory passes through all that it lacks. It moves to later formats only
-// when its upgrade is finalised: see Raise.
-var migrations = map[format.Version]func(*Store) error{
-	// Format 2 adds packed entries and the synced mark. Data written in format 1 needs no change.
-	1: func(*Store) error { return nil },
-}
-
 // checkVersion reads the directory's format, and rejects one that this program does not know. An empty directory gets the format begins, by
 // default the newest.
 func (s *Store) checkVersion(dir string, begins format.Version) error {
@@ -35,20 +28,10 @@ func (s *Store) checkVersion(dir string, begins format.Version) error {
 		return fmt.Errorf("the data directory %s has format version %d, which a newer Warren has written: it takes %s; this one knows versions up to %d",
 			dir, version, format.Needs(version), format.Newest)
 	}
-	for ; version < format.V2; version++ {
-		migrate := migrations[version]
-		if migrate == nil {
-			return fmt.Errorf("the data directory %s has format version %d, which this Warren no longer knows; an older one has to bring it up to date first",
-				dir, version)
-		}
-		if s.readOnly {
-			continue
-		}
-		if err := migrate(s); err != nil {
-			return fmt.Errorf("bringing the data directory %s from format version %d to %d: %w", dir, version, version+1, err)
-		}
+	if version == 0 {
+		return fmt.Errorf("the data directory %s has format version 0, which this Warren no longer knows; an older one has to bring it up to date first", dir)
 	}
-	s.format.Store(uint32(version))
+	s.format.Store(uint32(max(version, format.V2))) // what format 1 has written needs no change
 	return nil
 }
 

@@ -27,12 +27,7 @@ func newPacer() *pacer { return &pacer{flushed: make(chan struct{}, 1)} }
 
 // listen subscribes to the ends of flushes and compactions.
 func (p *pacer) listen(l *pebble.EventListener) {
-	l.FlushEnd = func(pebble.FlushInfo) {
-		select {
-		case p.flushed <- struct{}{}:
-		default: // a signal is already pending
-		}
-	}
+	l.FlushEnd = func(pebble.FlushInfo) { signal(p.flushed) }
 	l.CompactionEnd = func(info pebble.CompactionInfo) {
 		if err := Explain(info.Err); errors.Is(err, ErrDamaged) {
 			p.stuck.Store(&err)

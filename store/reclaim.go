@@ -59,24 +59,24 @@ func newReclaimer(memTableBytes uint64) *reclaimer {
 func (s *Store) Reclaim(needed int64) {
 	s.reclaimer.needed.Store(needed)
 	s.reclaimer.tidy.Store(false)
-	s.reclaimer.request()
+	signal(s.reclaimer.requests)
 }
 
 // FreeSpace requests that the space of all removed data be reclaimed, however little, including what an earlier process left. It does not block.
 func (s *Store) FreeSpace() {
 	s.sweeper.urgent.Store(true)
-	s.sweeper.request()
+	signal(s.sweeper.requests)
 	s.disk.rewrites.hurry(s.disk.now())
 	_ = s.DB.NewSnapshot().Close() // never fails; it makes an idle Pebble look for files to rewrite, and unlike a flush writes nothing
 	if r := s.reclaimer; s.mayCompact(s.disk.free()) && !r.tidy.Swap(true) {
 		r.urgent.Store(true)
-		r.request()
+		signal(r.requests)
 	}
 }
 
 // FreeMemory makes Pebble release large batches, which only further writes would displace. Call it repeatedly while memory is short. It does not block.
 func (s *Store) FreeMemory() {
-	if r := s.reclaimer; r.pinned.Load() > 0 && s.Stuck() == nil && s.Spare() > 0 && r.requestFlush() {
+	if r := s.reclaimer; r.pinned.Load() > 0 && s.Stuck() == nil && s.Spare() > 0 && signal(r.flush) {
 		r.pinned.Add(-1)
 	}
 }
@@ -88,20 +88,13 @@ func (r *reclaimer) noteBatch(b *pebble.Batch) {
 	}
 }
 
-// requestFlush requests a flush. It returns false if one is already pending.
-func (r *reclaimer) requestFlush() bool {
+// signal sends to a channel of capacity 1. It returns false if a signal is already pending.
+func signal(to chan<- struct{}) bool {
 	select {
-	case r.flush <- struct{}{}:
+	case to <- struct{}{}:
 		return true
 	default:
 		return false
-	}
-}
-
-func (r *reclaimer) request() {
-	select {
-	case r.requests <- struct{}{}:
-	default: // a request is already pending
 	}
 }
 
@@ -176,7 +169,7 @@ func (s *Store) flushIfDue() {
 	}
 	if s.values.Appended()-log.before >= flushFiles*s.values.FileBytes || flushDue(log.end.Load(), r.needed.Load(), s.disk.now().Sub(log.began)) {
 		r.asked.Store(log)
-		r.requestFlush()
+		signal(r.flush)
 	}
 }
 

@@ -297,7 +297,7 @@ func (s *Store) apply(b *Batch, synced bool) (point syncPoint, ok bool) {
 		s.flushIfDue()
 	}
 	if len(b.removed) > 0 && s.valueFiles.noteRemoved(b.removed) {
-		s.sweeper.request()
+		signal(s.sweeper.requests)
 	}
 	b.long, b.removed = nil, nil
 	return syncPoint{end: endOf(written), file: file}, true

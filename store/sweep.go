@@ -46,13 +46,6 @@ const (
 	urgentShare  = 32
 )
 
-func (w *sweeper) request() {
-	select {
-	case w.requests <- struct{}{}:
-	default: // a request is already pending
-	}
-}
-
 // sweep does a round whenever entries were removed, until the store is closed.
 func (s *Store) sweep() {
 	for {
@@ -60,7 +53,7 @@ func (s *Store) sweep() {
 		busy, waits, err := s.sweepRound()
 		s.checkMaintenance(err)
 		if busy {
-			s.sweeper.request()
+			signal(s.sweeper.requests)
 		} else if waits {
 			later = time.After(sweepDelay / 4)
 		}

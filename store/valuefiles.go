@@ -237,7 +237,7 @@ func (s *Store) pinValues(take func()) (unpin func()) {
 	s.valueFiles.setPin(p, s.values.Unsealed())
 	return func() {
 		s.valueFiles.setPin(p, 0)
-		s.sweeper.request()
+		signal(s.sweeper.requests)
 	}
 }
 
