@@ -147,4 +147,7 @@ func TestKeysFitOneVHost(t *testing.T) {
 	if p, err := pairs.Of(editor.Catalog().VHost("v")); err != nil || !p.keys.Fits(next) {
 		t.Errorf("the pair has the old keys, or: %v", err)
 	}
+	if _, err := pairs.Of(renewed); err == nil {
+		t.Error("what was routed in the old vhost is sealed for the next")
+	}
 }

@@ -164,6 +164,11 @@ func TestNoNumberComesTwice(t *testing.T) {
 	if twice > 0 {
 		t.Errorf("%d of %d came twice", twice, len(seen)+twice)
 	}
+	for mark := range seen {
+		if n := binary.LittleEndian.Uint32([]byte(mark[len(periodName{}):])); n >= periodMax {
+			t.Fatalf("a period goes on to nonce %d", n)
+		}
+	}
 }
 
 // TestANewKeySeals, and the one before still opens.
@@ -261,7 +266,7 @@ func TestOldRecordsAreSealedAnew(t *testing.T) {
 		data = append(binary.LittleEndian.AppendUint32(data, uint32(len(one))), one...)
 	}
 	r := &Renewer{old: map[uint32]*renewed{first.Number: {v.Opener(), v.Sealer()}}}
-	if !r.Records(data) || r.Renewed != 2 || r.Left != 1 || r.Records(data) {
+	if !r.Records(data) || r.Renewed != 2 || r.Left != 1 || r.Records(data) || r.Records(data[:10:10]) {
 		t.Errorf("%d were sealed anew, %d left", r.Renewed, r.Left)
 	}
 	for i, one := range list {
