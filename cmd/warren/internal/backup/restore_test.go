@@ -2,12 +2,15 @@ package backup
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"os"
 	"syscall"
 	"testing"
 
+	"github.com/warrenmq/warren/store"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/keys"
 )
 
@@ -38,4 +41,24 @@ func TestARestoreTakesNoMoreRoomThanItSays(t *testing.T) {
 	if most > RestoreBytes {
 		t.Errorf("it took %d bytes beside those of the backup", most)
 	}
+}
+
+// TestARestoredBrokerGoesOnFromItsBackup: in its format, and with later numbers. Groups take the batches of a session that they know for repeats.
+func TestARestoredBrokerGoesOnFromItsBackup(t *testing.T) {
+	revision := binary.LittleEndian.AppendUint64(nil, 77)
+	file := appendBlock(nil, &block{kind: kindHead, data: []byte(`{"warren_backup": 1, "format": 2, "mark": 5000}`)})
+	file = appendBlock(file, &block{kind: kindMeta, data: appendPair(nil, keys.Meta("of/a/cluster"), revision)})
+	file = appendBlock(file, &block{kind: kindEnd, data: binary.LittleEndian.AppendUint64(nil, 2)})
+	dir := t.TempDir()
+	_, err := Restore(bytes.NewReader(file), dir, false, nothing)
+	must(t, err)
+	s, err := store.Open(dir, store.Options{ReadOnly: true})
+	must(t, err)
+	life, err := s.NextLife(1, 100)
+	must(t, err)
+	newest, _, err := s.Get(keys.MetaRevision)
+	if must(t, err); s.Format() != format.V2 || life != 5100 || !bytes.Equal(newest, revision) {
+		t.Errorf("format %d, life %d, revision %x", s.Format(), life, newest)
+	}
+	must(t, s.Close())
 }
