@@ -95,3 +95,23 @@ func TestWhatALaterEntryHasFreedIsNoDamage(t *testing.T) {
 	}
 	must(t, s.Damage())
 }
+
+// TestADropAndAnEraOutliveACrash: the cluster is told of them at once, and the old copy must not come back.
+func TestADropAndAnEraOutliveACrash(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	n := start(t, fs, Options{})
+	defer n.stop()
+	m := n.notes(1)
+	propose(t, m.log, 1, 1, "old")
+	m.wait(1)
+	must(t, errors.Join(m.log.Close(), n.host.Drop(1)))
+	dropped := start(t, fs.CrashClone(vfs.CrashCloneCfg{}), Options{})
+	defer dropped.stop()
+	_, err := n.host.Advance(1, 5, false, nil)
+	must(t, err)
+	advanced := start(t, fs.CrashClone(vfs.CrashCloneCfg{}), Options{})
+	defer advanced.stop()
+	if has, era := dropped.host.Has(1), advanced.host.StoredEra(1); has || era != 5 {
+		t.Errorf("the dropped copy is back: %v; era %d", has, era)
+	}
+}
