@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/queue/runs"
+	"github.com/warrenmq/warren/store/format"
 )
 
 // TestTakingOutOfTheMiddle of a queue whose runs are packed: what is not wanted stays, in its order, also after a restart.
@@ -65,6 +66,30 @@ func TestTakingOutOfTheMiddle(t *testing.T) {
 	}
 	w.do(SessionKey{}, &Forwarded{Queue: 1, To: Everything})
 	if j := w.set.Jobs(1)[0]; j.State != JobDone || j.Moving != 0 || j.Moved != int64(len(moved)) {
+		t.Errorf("%+v", j)
+	}
+}
+
+// TestAJobDoesNotCountTheLettersOfAFormerQueue that had its ID, and a job of its number.
+func TestAJobDoesNotCountTheLettersOfAFormerQueue(t *testing.T) {
+	w := newWorld(t)
+	moveOne := func() {
+		var b Batch
+		m := plain("m")
+		b.Publish(0, 0, []ID{1}, &m)
+		w.do(SessionKey{}, declare(1, nil))
+		w.apply(batchOf(SessionKey{}, 0, &b))
+		step := &Move{Queue: 1, Job: 1, To: runs.Place{Index: 1000}, Targets: []Target{{Queues: []ID{2}}}}
+		list, _ := w.set.Look(1, runs.Place{}, 1)
+		step.Take(&list[0], 0)
+		w.do(SessionKey{}, &StartJob{Queue: 1}, step)
+	}
+	w.do(SessionKey{}, &Raise{Format: format.V3})
+	moveOne()
+	w.do(SessionKey{}, &Delete{Queue: 1})
+	moveOne()
+	w.do(SessionKey{}, &TakeBack{Queue: 1, To: Everything})
+	if j := w.set.job(1, 1); j.Moving != 0 || j.Stayed.Total() != 1 || j.State != JobDone {
 		t.Errorf("%+v", j)
 	}
 }
