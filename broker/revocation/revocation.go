@@ -109,7 +109,7 @@ func (c *Checker) mayWarn() bool {
 	return true
 }
 
-// isRevoked checks the current lists. If there is none, a certificate on an outdated list still counts as revoked.
+// isRevoked checks the issuer's lists. A revocation is final, so one on an outdated list counts; a hold there ends with a current, complete list.
 func (c *Checker) isRevoked(certificate, issuer *x509.Certificate) (bool, error) {
 	lists, err := c.find(certificate)
 	found, formerly := false, false
@@ -121,18 +121,25 @@ func (c *Checker) isRevoked(certificate, issuer *x509.Certificate) (bool, error)
 			err = errors.Join(err, fmt.Errorf("a list counts only if the issuer has signed it, and has the key usage cRLSign: %w", unsigned))
 			continue
 		}
-		listed := slices.ContainsFunc(list.RevokedCertificateEntries, func(entry x509.RevocationListEntry) bool {
+		at := slices.IndexFunc(list.RevokedCertificateEntries, func(entry x509.RevocationListEntry) bool {
 			return entry.SerialNumber.Cmp(certificate.SerialNumber) == 0
 		})
-		if listed && isCurrent(list) {
+		if at >= 0 && (isCurrent(list) || isFinal(&list.RevokedCertificateEntries[at])) {
 			return true, nil
 		}
-		found, formerly = found || isCurrent(list) && !isDelta(list), formerly || listed
+		found, formerly = found || isCurrent(list) && !isDelta(list), formerly || at >= 0
 	}
 	if found {
 		return false, nil
 	}
 	return formerly, errors.Join(errNoList, err)
+}
+
+// The reasons for which a valid certificate leaves a list again (RFC 5280, 5.3.1).
+const certificateHold, removeFromCRL = 6, 8
+
+func isFinal(entry *x509.RevocationListEntry) bool {
+	return entry.ReasonCode != certificateHold && entry.ReasonCode != removeFromCRL
 }
 
 // isDelta reports whether a list has only what has changed since another (RFC 5280, 5.2.4).

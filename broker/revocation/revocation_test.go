@@ -241,3 +241,22 @@ func TestAListOfAnIssuerThatMayNotSignLists(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestOnlyAHoldEndsWithItsList: a current list that lacks a certificate may be older than the one that has revoked it, or be for other certificates.
+func TestOnlyAHoldEndsWithItsList(t *testing.T) {
+	i := newIssuer(t)
+	text := func(lasts time.Duration, entries ...x509.RevocationListEntry) []byte {
+		list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().Add(-48 * time.Hour), NextUpdate: time.Now().Add(lasts), RevokedCertificateEntries: entries}
+		der, err := x509.CreateRevocationList(rand.Reader, list, i.certificate, i.key)
+		i.must(err)
+		return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
+	}
+	const unspecified, keyCompromise = 0, 1
+	for reason, want := range map[int]string{unspecified: "in revoked", keyCompromise: "in revoked", certificateHold: "in in", removeFromCRL: "in in"} {
+		entry := x509.RevocationListEntry{SerialNumber: big.NewInt(bad), RevocationTime: time.Now(), ReasonCode: reason}
+		i.write(slices.Concat(text(time.Hour), text(-time.Hour, entry)))
+		if got := i.verdicts(&Checker{Directories: []string{i.dir}}); got != want {
+			t.Errorf("reason %d: %s", reason, got)
+		}
+	}
+}
