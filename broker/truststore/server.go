@@ -1,6 +1,7 @@
 package truststore
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -14,7 +15,7 @@ import (
 )
 
 // Server is an HTTP source of certificates: GET URL returns {"certificates": [{"id": ID, "path": PATH}]}, and GET URL/PATH one of them. A
-// certificate with a known id is not fetched again.
+// certificate with a known id is not fetched again; without an id, its path is its id.
 type Server struct {
 	URL     string
 	Client  *http.Client
@@ -57,7 +58,7 @@ func (s *Server) List(ctx context.Context, before map[string]*x509.Certificate, 
 	}
 	list, whole := map[string]*x509.Certificate{}, true
 	for _, c := range answer.Certificates {
-		id := string(c.ID)
+		id := cmp.Or(string(c.ID), c.Path)
 		_ = json.Unmarshal(c.ID, &id) // a number stays as it is written
 		certificate := before[id]
 		if certificate == nil {
@@ -69,10 +70,18 @@ func (s *Server) List(ctx context.Context, before map[string]*x509.Certificate, 
 		}
 		list[id] = certificate
 	}
-	if s.modified = ""; whole {
+	if s.modified = ""; whole && isSettled(header) {
 		s.modified = header.Get("Last-Modified")
 	}
 	return list, nil
+}
+
+// isSettled reports whether an answer was made after the second of its Last-Modified. Within that second the list may change again, and keep
+// the time (RFC 9110, 8.8.2.2).
+func isSettled(header http.Header) bool {
+	date, _ := http.ParseTime(header.Get("Date"))
+	modified, _ := http.ParseTime(header.Get("Last-Modified"))
+	return date.After(modified)
 }
 
 func (s *Server) fetch(ctx context.Context, path string) (*x509.Certificate, error) {

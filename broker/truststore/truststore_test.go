@@ -264,3 +264,38 @@ func TestADirectoryCountsWhileTheServerHangs(t *testing.T) {
 		}
 	})
 }
+
+// TestAListThatChangesTwiceInASecond has one Last-Modified for both versions.
+func TestAListThatChangesTwiceInASecond(t *testing.T) {
+	one, text := certificate(t, 1)
+	changed := time.Now()
+	answers := map[string]string{"/": `{"certificates": [{"id": "1", "path": "1.pem"}]}`, "/1.pem": text}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Date", changed.UTC().Format(http.TimeFormat))
+		http.ServeContent(w, r, "", changed, strings.NewReader(answers[r.URL.Path]))
+	}))
+	defer server.Close()
+	s := &Store{Sources: []Source{&Server{URL: server.URL, Client: server.Client(), Timeout: 20 * time.Second}}}
+	if s.Refresh(); !s.Trusts(one) {
+		t.Fatal("it is not trusted")
+	}
+	answers["/"] = `{"certificates": []}`
+	if s.Refresh(); s.Trusts(one) {
+		t.Error("it is still trusted")
+	}
+}
+
+// TestCertificatesWithoutIDsAreNotTakenForEachOther, or the one that was replaced would stay trusted.
+func TestCertificatesWithoutIDsAreNotTakenForEachOther(t *testing.T) {
+	one, text := certificate(t, 1)
+	two, other := certificate(t, 2)
+	answers := map[string]string{"/": `{"certificates": [{"path": "1.pem"}]}`, "/1.pem": text}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, answers[r.URL.Path]) }))
+	defer server.Close()
+	s := &Store{Sources: []Source{&Server{URL: server.URL, Client: server.Client(), Timeout: 20 * time.Second}}}
+	s.Refresh()
+	answers["/"], answers["/2.pem"] = `{"certificates": [{"path": "2.pem"}]}`, other
+	if s.Refresh(); s.Trusts(one) || !s.Trusts(two) {
+		t.Errorf("one %v, two %v", s.Trusts(one), s.Trusts(two))
+	}
+}
