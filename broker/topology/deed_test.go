@@ -61,3 +61,39 @@ func TestNumbersOfAnySizeInPoliciesAndParameters(t *testing.T) {
 		t.Error(told)
 	}
 }
+
+// TestNoEventHidesAnother: an import changes a user's password, tags and limits at once, and removing a vhost's limits does not set them.
+func TestNoEventHidesAnother(t *testing.T) {
+	var told []string
+	w := newWorld(t, func(o *Options) {
+		o.Changed = func(_ string, done func() []Event) {
+			told = nil
+			for _, d := range done() {
+				told = append(told, d.Name)
+			}
+		}
+	})
+	tells := func(err error, want string) {
+		t.Helper()
+		if w.must(err); strings.Join(told, " ") != want {
+			t.Errorf("%q, want %s", told, want)
+		}
+	}
+	put := func(hash, tag string, limits map[string]int64) error {
+		_, err := w.PutUser(ctx, "imported", func(r *UserRecord) error {
+			r.PasswordHash, r.Tags, r.Limits = hash, []string{tag}, limits
+			return nil
+		})
+		return err
+	}
+	tells(put("a", "management", nil), "user.created user.tags.set")
+	tells(put("b", "management", map[string]int64{"max-channels": 1}), "user.password.changed user.tags.set user.limits.set")
+	tells(put("b", "administrator", nil), "user.tags.set user.limits.cleared")
+	tells(w.SetUserLimit(ctx, "imported", "max-channels", json.Number("2")), "user.limits.set")
+
+	tells(w.SetVHostLimit(ctx, "/", "max-queues", json.Number("1")), "parameter.set vhost.limits.set")
+	tells(w.ReplaceVHostLimits(ctx, "/", map[string]any{}), "parameter.cleared vhost.limits.cleared")
+	tells(w.SetVHostLimit(ctx, "/", "max-queues", json.Number("1")), "parameter.set vhost.limits.set")
+	tells(w.ClearVHostLimit(ctx, "/", "max-queues"), "parameter.set vhost.limits.set") // the parameter stays, empty
+	tells(w.ReplaceVHostLimits(ctx, "/", map[string]any{}), "parameter.cleared vhost.limits.cleared")
+}

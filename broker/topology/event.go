@@ -130,6 +130,8 @@ func vhostEvents(t *transition, names []string, value []byte) []Event {
 		return one("vhost.created", shown...)
 	case before.Description != r.Description || before.DefaultQueueType != r.DefaultQueueType || !slices.Equal(before.Tags, r.Tags):
 		return one("vhost.updated", shown...)
+	case before.ListsLimits() && !r.ListsLimits():
+		return limitsCleared(name)
 	case maps.Equal(before.Limits, r.Limits):
 		return nil
 	}
@@ -141,38 +143,43 @@ func vhostEvents(t *transition, names []string, value []byte) []Event {
 
 // vhostDeletion returns the events for a deleted vhost. Its limits are part of its record, and a parameter in RabbitMQ.
 func (t *transition) vhostDeletion(name string) (list []Event) {
-	if before := t.before.VHost(name); before != nil && len(before.Limits) > 0 {
-		list = []Event{
-			{"parameter.cleared", protocol.Table{field("component", ComponentLimits), field("name", "limits"), field("vhost", name)}},
-			{"vhost.limits.cleared", protocol.Table{field("name", "limits"), field("vhost", name)}},
-		}
+	if before := t.before.VHost(name); before != nil && before.ListsLimits() {
+		list = limitsCleared(name)
 	}
 	return append(list, Event{"vhost.deleted", protocol.Table{field("name", name)}},
 		Event{"vhost.down", protocol.Table{field("name", name), field(ActorField, internalUser)}})
 }
 
-func userEvents(t *transition, names []string, value []byte) []Event {
+func limitsCleared(vhost string) []Event {
+	return []Event{
+		{"parameter.cleared", protocol.Table{field("component", ComponentLimits), field("name", "limits"), field("vhost", vhost)}},
+		{"vhost.limits.cleared", protocol.Table{field("name", "limits"), field("vhost", vhost)}},
+	}
+}
+
+func userEvents(t *transition, names []string, value []byte) (list []Event) {
 	name := field("name", names[0])
 	if value == nil {
 		return one("user.deleted", name)
 	}
 	r, before := record[UserRecord](value), t.before.User(names[0])
-	if before != nil && !maps.Equal(before.Limits, r.Limits) {
-		if len(r.Limits) == 0 {
-			return one("user.limits.cleared", field("name", "limits"), field("username", names[0]))
-		}
-		return one("user.limits.set", append(limitTable(r.Limits), field("name", "limits"), field("username", names[0]))...)
-	}
 	tags := Event{"user.tags.set", protocol.Table{name, {Key: "tags", Value: protocol.ArrayOf(r.Tags)}}}
 	switch {
 	case before == nil:
 		return []Event{{"user.created", protocol.Table{name}}, tags}
 	case before.PasswordHash != r.PasswordHash:
-		return []Event{{"user.password.changed", protocol.Table{name}}, tags}
-	case slices.Equal(before.Tags, r.Tags):
-		return nil
+		list = []Event{{"user.password.changed", protocol.Table{name}}, tags}
+	case !slices.Equal(before.Tags, r.Tags):
+		list = []Event{tags}
 	}
-	return []Event{tags}
+	if maps.Equal(before.Limits, r.Limits) {
+		return list
+	}
+	event := "user.limits.set"
+	if len(r.Limits) == 0 {
+		event = "user.limits.cleared"
+	}
+	return append(list, Event{event, append(limitTable(r.Limits), field("name", "limits"), field("username", names[0]))})
 }
 
 func permissionEvents(_ *transition, names []string, value []byte) []Event {
