@@ -4,6 +4,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"net"
 	"slices"
@@ -65,7 +66,7 @@ func (c *Conn) open(mechanism, response, vhost string) error {
 	if !is {
 		return errors.New("the broker does not tune")
 	}
-	frame := min(t.FrameMax, frameMost)
+	frame := min(cmp.Or(t.FrameMax, frameMost), frameMost) // 0: no limit
 	if err := c.Send(0, &protocol.ConnectionTuneOk{ChannelMax: t.ChannelMax, FrameMax: frame}); err != nil {
 		return err
 	}
@@ -156,7 +157,7 @@ func (c *Conn) frame() (protocol.Frame, error) {
 		}
 		c.in = slices.Grow(c.in, max(len(c.in), protocol.FrameMinSize))
 		read, err := c.conn.Read(c.in[len(c.in):cap(c.in)])
-		if err != nil {
+		if read == 0 && err != nil { // an error that comes with bytes comes again
 			return f, err
 		}
 		c.in = c.in[:len(c.in)+read]
