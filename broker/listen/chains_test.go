@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -155,4 +156,42 @@ func refusal(t *testing.T, l *Listener, config *tls.Config) error {
 	defer conn.Close()
 	_, err = l.Prepare(t.Context(), conn)
 	return err
+}
+
+// TestAResumedSessionIsCheckedAgain, when its authority has left the file and when its certificate was revoked.
+func TestAResumedSessionIsCheckedAgain(t *testing.T) {
+	root := newAuthority(t)
+	mine, err := root.intermediate("signer", 10).pair("client", "client.test", 3).Load("")
+	root.must(err)
+	root.intermediate("other", 11)
+	var revoked atomic.Bool
+	check := func([]*x509.Certificate) error { return map[bool]error{true: errors.New("revoked")}[revoked.Load()] }
+	remove, revoke := func() { root.bundle("other.pem") }, func() { revoked.Store(true) }
+	none := func(*x509.Certificate) bool { return false }
+	for name, c := range map[string]struct {
+		Identity
+		end func()
+	}{
+		"removed":                       {Identity{}, remove},
+		"removed, beside a trust store": {Identity{Trusts: none}, remove},
+		"revoked":                       {Identity{Revoked: check}, revoke},
+		"revoked, beside a trust store": {Identity{Revoked: check, Trusts: none}, revoke},
+	} {
+		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+			revoked.Store(false)
+			c.Pair, c.Authorities, c.Verify, c.Require = root.pair("server", "server.test", 2), root.bundle("signer.pem"), true, true
+			loaded, config := certificates(t, c.Identity), root.client("server.test")
+			config.Certificates, config.MaxVersion, config.ClientSessionCache = []tls.Certificate{mine}, version, tls.NewLRUClientSessionCache(1)
+			l := echo(t, Spec{TLS: loaded})
+			ask(t, l, "", config)
+			if answer, state := ask(t, l, "", config); answer == "" || !state.DidResume {
+				t.Fatalf("%s, %s: the session is not resumed", name, tls.VersionName(version))
+			}
+			c.end()
+			root.must(loaded.Reload())
+			if answer, _ := ask(t, l, "", config); answer != "" {
+				t.Errorf("%s, %s: it is admitted", name, tls.VersionName(version))
+			}
+		}
+	}
 }
