@@ -105,7 +105,7 @@ func checkScheme(peer string, urls []string, members []*etcdserverpb.Member) err
 }
 
 // absentees maps the IDs of learners to the time since which nothing listens at their addresses. etcd accepts no other new member while it
-// has a learner, and the learner's node cannot be forgotten, because it never joined the cluster.
+// has a learner, and one that has never started has no name by which it could be forgotten.
 type absentees map[uint64]time.Time
 
 // absentTime is how long an absent learner is waited for.

@@ -32,6 +32,16 @@ func startEtcd(t *testing.T) []string {
 
 func startEtcdWith(t *testing.T, o etcdmeta.EmbedOptions) []string {
 	t.Helper()
+	o = memberOptions(t, "etcd", o)
+	etcd, err := etcdmeta.Embed(t.Context(), o)
+	must(t, err)
+	t.Cleanup(etcd.Close)
+	return []string{o.ClientURL}
+}
+
+// memberOptions gives a member of etcd a name, a directory and free ports.
+func memberOptions(t *testing.T, name string, o etcdmeta.EmbedOptions) etcdmeta.EmbedOptions {
+	t.Helper()
 	if !etcdmeta.CanEmbed {
 		t.Skip("this build has no etcd")
 	}
@@ -40,11 +50,8 @@ func startEtcdWith(t *testing.T, o etcdmeta.EmbedOptions) []string {
 	peer, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	must(t, errors.Join(client.Close(), peer.Close()))
-	o.Name, o.Dir, o.ClientURL, o.PeerURL = "etcd", t.TempDir(), "http://"+client.Addr().String(), "http://"+peer.Addr().String()
-	etcd, err := etcdmeta.Embed(t.Context(), o)
-	must(t, err)
-	t.Cleanup(etcd.Close)
-	return []string{o.ClientURL}
+	o.Name, o.Dir, o.ClientURL, o.PeerURL = name, t.TempDir(), "http://"+client.Addr().String(), "http://"+peer.Addr().String()
+	return o
 }
 
 // directory is a data directory of the newest format. beforeJoin is called between adopt and join.
@@ -60,6 +67,14 @@ func (d directory) KeepLife() error      { d.beforeJoin(); return nil }
 // starting is a node that has read etcd, and has not joined yet. local are its metadata from when it was alone.
 func starting(t *testing.T, etcd []string, name string, local ...meta.KV) *Node {
 	t.Helper()
+	n := unopened(t, etcd, name, local...)
+	must(t, n.openEtcd(t.Context()))
+	return n
+}
+
+// unopened is starting before it has connected to etcd.
+func unopened(t *testing.T, etcd []string, name string, local ...meta.KV) *Node {
+	t.Helper()
 	disk, err := store.Open("data", store.Options{FS: vfs.NewMem()})
 	must(t, err)
 	n := newNode(Options{
@@ -67,7 +82,6 @@ func starting(t *testing.T, etcd []string, name string, local ...meta.KV) *Node 
 		Directory: directory{beforeJoin: func() {}},
 	})
 	t.Cleanup(func() { must(t, errors.Join(n.Close(), disk.Close())) })
-	must(t, n.openEtcd(t.Context()))
 	return n
 }
 

@@ -196,9 +196,6 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 	if err := n.Directory.KeepLife(); err != nil {
 		return err
 	}
-	if err := n.vote(ctx); err != nil {
-		return err
-	}
 	if err := n.readdress(ctx); err != nil { // first: with the directory of another node, join would replace that one
 		return err
 	}
@@ -210,6 +207,9 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 		return fmt.Errorf("joining the cluster: %w", err)
 	}
 	if err := n.keepWitness(); err != nil {
+		return err
+	}
+	if err := n.vote(ctx); err != nil {
 		return err
 	}
 	if n.registry.View().Drained[n.Self.ID] { // it was drained before its restart

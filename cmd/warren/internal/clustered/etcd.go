@@ -93,7 +93,7 @@ func (n *Node) getAt(ctx context.Context, url, key string, options ...clientv3.O
 	return client.Get(ctx, key, options...)
 }
 
-// vote promotes a new member of etcd to voter. That comes after every check that may refuse the node: it would be missing from the quorum.
+// vote promotes a new member of etcd to voter. That comes after join and all else that may refuse the node: it would be missing from the quorum.
 func (n *Node) vote(ctx context.Context) error {
 	if !n.learner {
 		return nil

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/warrenmq/warren/cluster/etcdmeta"
+	"github.com/warrenmq/warren/cluster/membership"
 )
 
 // TestANewMemberSaysWhomItWaitsFor: the node that gave it its certificate may have died since, or lost its majority.
@@ -40,6 +41,31 @@ func TestANewMemberSaysWhomItWaitsFor(t *testing.T) {
 	n := newNode(Options{Embed: &etcdmeta.EmbedOptions{Dir: t.TempDir()}, Grow: []string{url}, Logger: logger})
 	if err := n.embed(ctx); err == nil || !said.Load() {
 		t.Errorf("it has waited without a word, until: %v", err)
+	}
+}
+
+// TestARefusedNodeHasNoVote: it would be missing from the quorum, and a cluster of one could not even forget it.
+func TestARefusedNodeHasNoVote(t *testing.T) {
+	etcd := startEtcd(t)
+	first := starting(t, etcd, "first")
+	lost, err := first.join(t.Context(), membership.Node{UUID: "lost", Name: "second"})
+	must(t, err)
+	must(t, first.registry.Place(t.Context(), first.registry.View(), map[uint64]membership.Group{1: {Members: []uint64{lost.ID}}}))
+
+	member := memberOptions(t, "second", etcdmeta.EmbedOptions{})
+	n := unopened(t, []string{member.ClientURL}, "second")
+	n.Embed, n.Grow = &member, etcd
+	uuid, err := n.identify(t.Context())
+	must(t, err)
+	must(t, n.openEtcd(t.Context()))
+	err = n.register(t.Context(), uuid)
+	if learner, _ := n.etcd.Learner(); !learner || err == nil || !strings.Contains(err.Error(), "give this one another name") {
+		t.Fatalf("it is a learner: %v; %v", learner, err)
+	}
+	n.Name = "third"
+	must(t, n.register(t.Context(), uuid))
+	if learner, _ := n.etcd.Learner(); learner {
+		t.Error("it has joined, and has no vote")
 	}
 }
 
