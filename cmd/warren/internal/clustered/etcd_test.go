@@ -69,6 +69,20 @@ func TestARefusedNodeHasNoVote(t *testing.T) {
 	}
 }
 
+// TestANodeWithoutGroupsBeginsNoSecondCluster when it has lost the data of its member of etcd. A frontend may be the first node.
+func TestANodeWithoutGroupsBeginsNoSecondCluster(t *testing.T) {
+	n := starting(t, startEtcd(t), "frontend")
+	uuid, err := n.identify(t.Context())
+	must(t, err)
+	again := newNode(n.Options)
+	again.Embed = &etcdmeta.EmbedOptions{Dir: t.TempDir()}
+	must(t, again.checkMember(t.Context())) // it has not joined yet
+	must(t, n.register(t.Context(), uuid))
+	if err := again.checkMember(t.Context()); err == nil || !strings.Contains(err.Error(), "has no data of etcd") {
+		t.Errorf("it starts an empty member: %v", err)
+	}
+}
+
 // slowEtcd takes its time for each read. Its answer is a refusal, which ends the attempts before a watch is needed.
 type slowEtcd struct {
 	clientv3.KV

@@ -45,15 +45,16 @@ func (n *Node) clusterGroups(ctx context.Context) ([]uint64, error) {
 	return entries.Groups(n.Logs.Store.DB)
 }
 
-// checkMember refuses to start an empty member of etcd for a node that holds groups. With a list of members it would pass for the missing one.
+// checkMember refuses to start an empty member of etcd for a node that has been in a cluster. It would begin a second one, and pass for the
+// missing member.
 func (n *Node) checkMember(ctx context.Context) error {
 	if n.Embed == nil || len(n.Grow) > 0 || !n.Embed.Fresh() {
 		return nil
 	}
-	if stored, err := n.clusterGroups(ctx); err != nil || len(stored) == 0 {
+	if stored, err := n.clusterGroups(ctx); err != nil || len(stored) == 0 && !hasWitness(n.Dir) {
 		return err
 	}
-	return fmt.Errorf("%s holds queues of a cluster, and %s has no data of etcd: put them back, or name the cluster's etcd in etcd_endpoints, "+
+	return fmt.Errorf("%s belongs to a node of a cluster, and %s has no data of etcd: put them back, or name the cluster's etcd in etcd_endpoints, "+
 		"without etcd_embed. If they are lost, %s", n.Dir, n.Embed.Dir, exportHint)
 }
 
