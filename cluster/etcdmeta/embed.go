@@ -3,6 +3,7 @@ package etcdmeta
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -104,7 +105,11 @@ func GiveUpOthers(ctx context.Context, o EmbedOptions) error {
 }
 
 // EmbedTLS names the files of a member's mutual TLS, for clients and peers alike.
-type EmbedTLS struct{ CertFile, KeyFile, CAFile string }
+type EmbedTLS struct {
+	CertFile, KeyFile, CAFile string
+	// Certificate, if not nil, is asked at every handshake in place of CertFile and KeyFile, which may be wrong by then.
+	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+}
 
 // Dial connects to etcd. Endpoints are URLs.
 func Dial(c clientv3.Config) (*clientv3.Client, error) {

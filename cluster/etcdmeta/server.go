@@ -5,6 +5,7 @@ package etcdmeta
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"expvar"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -226,12 +228,29 @@ func (o *EmbedOptions) config() (*embed.Config, error) {
 		}
 		c.ClientTLSInfo.CertFile, c.ClientTLSInfo.KeyFile, c.ClientTLSInfo.TrustedCAFile = t.CertFile, t.KeyFile, t.CAFile
 		c.ClientTLSInfo.ClientCertAuth = true
+		if t.Certificate != nil {
+			t.bypassFiles(c)
+		}
 		c.PeerTLSInfo = c.ClientTLSInfo
 		// A member is identified by its certificate, not by its source address, which may be translated (NAT).
 		c.PeerTLSInfo.SkipClientSANVerify = true
 	}
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapCore{o.Logger}, zap.WithPanicHook(panicAdvice{o})))
 	return c, c.Validate()
+}
+
+// bypassFiles makes a member show t.Certificate. etcd takes only names of files, which it reads at every handshake and gives to a function
+// that it does not export. If a new version lacks that field, this panics in every test with TLS.
+func (t *EmbedTLS) bypassFiles(c *embed.Config) {
+	c.ClientTLSInfo.CertFile, c.ClientTLSInfo.KeyFile = os.DevNull, os.DevNull
+	parse := reflect.ValueOf(&c.ClientTLSInfo).Elem().FieldByName("parseFunc")
+	reflect.NewAt(parse.Type(), parse.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(func(_, _ []byte) (tls.Certificate, error) {
+		current, err := t.Certificate(nil)
+		if err != nil {
+			return tls.Certificate{}, err
+		}
+		return *current, nil
+	}))
 }
 
 func urls(list string) ([]url.URL, error) {

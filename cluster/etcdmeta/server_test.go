@@ -93,10 +93,10 @@ func TestAByteOrderMarkIsNamed(t *testing.T) {
 	if err := errors.Join(os.WriteFile(plain, []byte(block), 0o600), os.WriteFile(marked, []byte(block+"\uFEFF"+block), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	for _, files := range []EmbedTLS{{marked, plain, plain}, {plain, marked, plain}, {plain, plain, marked}} {
+	for _, files := range []EmbedTLS{{marked, plain, plain, nil}, {plain, marked, plain, nil}, {plain, plain, marked, nil}} {
 		o := EmbedOptions{Name: "n1", Dir: t.TempDir(), ClientURL: "https://127.0.0.1:1", PeerURL: "https://127.0.0.1:2", TLS: &files}
 		if _, err := o.config(); err == nil || !strings.Contains(err.Error(), "marked.pem:3: the line begins with a byte order mark") {
-			t.Errorf("%v: %v", files, err)
+			t.Errorf("%s, %s, %s: %v", files.CertFile, files.KeyFile, files.CAFile, err)
 		}
 	}
 }

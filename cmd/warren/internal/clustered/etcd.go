@@ -166,6 +166,9 @@ func (n *Node) embed(ctx context.Context) error {
 		}
 	}
 	n.Embed.Guard = sparing
+	if n.TLS != nil {
+		n.Embed.TLS.Certificate = n.TLS.GetCertificate
+	}
 	etcd, err := etcdmeta.Embed(ctx, *n.Embed)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/transport"
 )
 
@@ -170,4 +172,44 @@ func TestNodesKnowEachOtherByCertificates(t *testing.T) {
 	case <-time.After(20 * time.Second):
 		t.Error("nodes with certificates of one authority do not meet")
 	}
+}
+
+// TestTheEmbeddedEtcdShowsTheNodesCertificate: the old one while the files are wrong or missing, and then the new one.
+func TestTheEmbeddedEtcdShowsTheNodesCertificate(t *testing.T) {
+	ours, dir := newAuthority(t), authority.Dir(t.TempDir())
+	issue := func(a *authority.Authority) error {
+		_, err := dir.Issue(a, authority.Names{IP: []net.IP{net.IPv4(127, 0, 0, 1)}}, time.Now(), time.Hour)
+		return err
+	}
+	must(t, issue(ours))
+	i, err := authority.Open(dir.Files())
+	must(t, err)
+	i.Checks = []authority.Check{i.CheckChain}
+	member := memberOptions(t, "n1", etcdmeta.EmbedOptions{TLS: &etcdmeta.EmbedTLS{CertFile: dir.NodeFile(), KeyFile: dir.NodeFile(), CAFile: dir.CAFile()}})
+	addresses := []string{addressOf(member.ClientURL), addressOf(member.PeerURL)}
+	member.ClientURL, member.PeerURL = "https://"+addresses[0], "https://"+addresses[1]
+	n := newNode(Options{Embed: &member, TLS: i.TLS()})
+	must(t, n.embed(t.Context()))
+	defer n.Close()
+
+	old := i.Certificate().Leaf
+	shows := func(files string, renewed bool) {
+		t.Helper()
+		for _, address := range addresses {
+			conn, err := tls.Dial("tcp", address, n.TLS)
+			if err != nil {
+				t.Fatalf("with files that are %s: %v", files, err)
+			}
+			if conn.ConnectionState().PeerCertificates[0].Equal(old) == renewed {
+				t.Errorf("with files that are %s, it shows the old certificate: %v", files, renewed)
+			}
+			conn.Close()
+		}
+	}
+	must(t, issue(newAuthority(t)))
+	shows("of another CA", false)
+	must(t, os.Remove(dir.NodeFile()))
+	shows("missing", false)
+	must(t, issue(ours))
+	shows("renewed", true)
 }
