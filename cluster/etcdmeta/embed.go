@@ -75,6 +75,9 @@ func (*RemovedError) Unwrap() error { return ErrRemoved }
 // errBehind is returned for a member that does not become ready though it has found a leader.
 var errBehind = errors.New("the embedded etcd found a leader, and has not caught up with it in time (its link or disk may be too slow, or others have stopped)")
 
+// errNoVote is returned for a learner that finds no leader.
+var errNoVote = errors.New("this member has no vote yet, so that only another can recover the cluster")
+
 // lookTime is how long a member waits for a quorum before it gives up on the others.
 const lookTime = 10 * time.Second
 
@@ -93,7 +96,7 @@ func GiveUpOthers(ctx context.Context, o EmbedOptions) error {
 		}
 		return ErrNotLost
 	}
-	if looking.Err() == nil || errors.Is(err, errBehind) {
+	if looking.Err() == nil || errors.Is(err, errBehind) || errors.Is(err, errNoVote) {
 		return err
 	}
 	o.Alone = true

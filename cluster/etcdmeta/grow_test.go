@@ -71,6 +71,30 @@ func TestAJoinIsRepeatedAfterTheOthersWereAway(t *testing.T) {
 	}
 }
 
+// TestALearnerDoesNotGiveUpTheOthers: etcd would be left without a voter, and panic at this start and at every later one.
+func TestALearnerDoesNotGiveUpTheOthers(t *testing.T) {
+	founder, joiner := newServer(t), memberOptions(t, "joiner")
+	client, err := Dial(clientv3.Config{Endpoints: []string{founder.options.ClientURL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := joiner.Grow(t.Context(), client); err != nil {
+		t.Fatal(err)
+	}
+	learner, err := Embed(t.Context(), joiner)
+	if err != nil {
+		t.Fatal(err)
+	}
+	learner.Close()
+	founder.stop()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // it finds nobody, however long it looks
+	defer cancel()
+	if err := GiveUpOthers(ctx, joiner); err == nil || !strings.Contains(err.Error(), "has no vote") {
+		t.Errorf("a learner is recovered: %v", err)
+	}
+}
+
 // TestEtcdRefusesNoneOfTheMembersThatJoinAtOnce: it would dial their addresses for good after a restart.
 func TestEtcdRefusesNoneOfTheMembersThatJoinAtOnce(t *testing.T) {
 	var refused, added atomic.Int32

@@ -121,14 +121,20 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 
 // whyLate returns why the member is not ready. led is closed once it has found a leader: on a congested link it often loses it again.
 func (e *Embedded) whyLate(o *EmbedOptions, led <-chan struct{}) error {
+	s := e.server.Server
 	select {
 	case <-led:
+		return errBehind
 	default:
-		if e.server.Server.Leader() == 0 {
-			return errors.New("the embedded etcd finds no majority of its members" + e.whereabouts(o))
-		}
 	}
-	return errBehind
+	if s.Leader() != 0 {
+		return errBehind
+	}
+	err := errors.New("the embedded etcd finds no majority of its members" + e.whereabouts(o))
+	if self := s.Cluster().Member(s.MemberID()); self == nil || self.IsLearner {
+		return fmt.Errorf("%w; %w", err, errNoVote)
+	}
+	return err
 }
 
 // whereabouts says, for an error message, where the members are expected, and what to do if this one is elsewhere.
