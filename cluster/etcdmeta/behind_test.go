@@ -6,13 +6,16 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
@@ -72,5 +75,57 @@ func startUnheard(t *testing.T, o EmbedOptions) {
 	}()
 	if _, err := Embed(ctx, o); err == nil || !strings.Contains(err.Error(), "finds no majority") {
 		t.Fatal(err)
+	}
+}
+
+// TestAMemberStartsFromASnapshotThatNothingFollows: the cluster is idle, and the snapshot has the entry in which the member announced itself.
+func TestAMemberStartsFromASnapshotThatNothingFollows(t *testing.T) {
+	founder, joiner := &server{t: t, options: memberOptions(t, "founder")}, memberOptions(t, "joiner")
+	var announced atomic.Bool // a snapshot has failed since, so the next has that entry
+	founder.options.Logger = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, text string) {
+		if text == "failed to send database snapshot" && len(founder.running.server.Server.Cluster().ClientURLs()) == 2 {
+			announced.Store(true)
+		}
+	}))
+	founder.start()
+	t.Cleanup(founder.stop)
+	client := founder.open(Options{}).Client
+	var puts sync.WaitGroup
+	for range 100 {
+		puts.Go(func() {
+			for range 55 { // etcd keeps 5,000 entries
+				if _, err := client.Put(t.Context(), "key", ""); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	puts.Wait()
+	if err := joiner.Grow(t.Context(), client); err != nil {
+		t.Fatal(err)
+	}
+	joiner.Guard = func(l *net.TCPListener) net.Listener { return shutUntil{l, announced.Load} }
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	e, err := Embed(ctx, joiner)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.Close()
+}
+
+// shutUntil is a listener that closes its connections until it is open.
+type shutUntil struct {
+	net.Listener
+	open func() bool
+}
+
+func (l shutUntil) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil || l.open() {
+			return conn, err
+		}
+		conn.Close()
 	}
 }

@@ -21,11 +21,13 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/rs/zerolog"
 
@@ -96,7 +98,7 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	led := server.Server.LeaderChangedNotify()
 	peers.serve(server)
 	e := &Embedded{server: server, peers: peers}
-	e.keepRoom(context.WithoutCancel(ctx), config.QuotaBackendBytes, o.Logger)
+	e.tend(context.WithoutCancel(ctx), config.QuotaBackendBytes, o.Logger)
 	hurried, stop := context.WithCancel(ctx)
 	defer stop()
 	go e.forceElection(hurried)
@@ -152,12 +154,34 @@ func (e *Embedded) whereabouts(o *EmbedOptions) string {
 	return " (" + strings.Join(list, ", ") + advice + ")"
 }
 
-// keepRoom keeps the member within its quota until it is closed.
-func (e *Embedded) keepRoom(ctx context.Context, quota int64, logger zerolog.Logger) {
+// tend keeps the member within its quota, and taking requests, until it is closed.
+func (e *Embedded) tend(ctx context.Context, quota int64, logger zerolog.Logger) {
 	ctx, e.stop = context.WithCancel(ctx)
 	disk := func() (vfs.DiskUsage, error) { return vfs.Default.GetDiskUsage(e.server.Config().Dir) }
 	r, every := &quotaKeeper{server: e.server.Server, quota: float64(quota), disk: disk, logger: logger}, roomEvery
 	e.runs.Go(func() { r.keep(ctx, every) })
+	e.runs.Go(func() { e.followSnapshots(ctx) })
+}
+
+// backlogMax is how many committed entries a member may have left to apply before etcd refuses its requests.
+const backlogMax = 5000
+
+// followSnapshots proposes an entry without effect after a snapshot, until ctx ends. etcd counts a snapshot from the leader as applied only
+// with the next entry. Until then it refuses all changes through this member, even the one that makes it ready, so in an idle cluster for ever.
+func (e *Embedded) followSnapshots(ctx context.Context) {
+	s := e.server.Server
+	self := uint64(s.MemberID())
+	read, _ := proto.Marshal(&etcdserverpb.InternalRaftRequest{Header: &etcdserverpb.RequestHeader{}, AuthStatus: &etcdserverpb.AuthStatusRequest{}})
+	for next := time.Tick(time.Second); ; {
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return
+		}
+		if s.CommittedIndex() > s.AppliedIndex()+backlogMax {
+			_ = s.Process(ctx, &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: &self, To: &self, Entries: []*raftpb.Entry{{Data: read}}}) // retried at the next tick
+		}
+	}
 }
 
 // hurryEvery is how often a sole voter is told to campaign.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -108,6 +109,15 @@ func TestASlowRequestIsLoggedInAShortLine(t *testing.T) {
 	zap.New(zapCore{zerolog.New(&log)}).Warn("apply request took too long", zap.Stringer("request", request), zap.String("prefix", "short"))
 	if line := log.String(); len(line) > 2*fieldMax || !strings.Contains(line, `"request":"txn:<ü`) || !strings.Contains(line, `ü..."`) || !strings.Contains(line, `"short"`) {
 		t.Errorf("%d bytes: %.2000s", len(line), line)
+	}
+}
+
+// TestABacklogIsNotLogged: a member that starts with one says so some 30,000 times a second.
+func TestABacklogIsNotLogged(t *testing.T) {
+	var log strings.Builder
+	zap.New(zapCore{zerolog.New(&log)}).Warn("failed to publish local member to cluster through raft", zap.Error(rpctypes.ErrTooManyRequests))
+	if log.Len() > 0 {
+		t.Error(log.String())
 	}
 }
 

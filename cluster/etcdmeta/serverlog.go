@@ -54,6 +54,9 @@ var absenceDetails = []string{
 // listenerClosed matches the errors with which etcd's servers end at every stop.
 var listenerClosed = regexp.MustCompile(`^(mux: (server|listener) closed|grpc: the server has been stopped|http: Server closed|accept .*: use of closed network connection)$`)
 
+// backlogged is the error of a member that has many entries to apply. One that starts retries without a pause, and warns each time.
+const backlogged = "etcdserver: too many requests"
+
 // fieldMax is how many bytes of a field are logged: etcd quotes a slow request in full, and one may have megabytes.
 const fieldMax = 1000
 
@@ -65,7 +68,7 @@ func (c zapCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	for _, f := range fields {
 		f.AddTo(all)
 	}
-	if text, is := all.Fields["error"].(string); is && listenerClosed.MatchString(text) {
+	if text, is := all.Fields["error"].(string); is && (text == backlogged || listenerClosed.MatchString(text)) {
 		return nil
 	}
 	for name, value := range all.Fields {
