@@ -164,10 +164,11 @@ func checkPaths(paths []string) error {
 	return nil
 }
 
-// operatorClient returns a client for the control socket that the settings name.
+// operatorClient returns a client for the control socket that the settings name. It reuses no connection, since it would repeat a GET
+// whose answer is lost on one: a backup would miss those blocks.
 func operatorClient(values *settings.Values) (client *http.Client, socket string) {
 	socket = configure.ControlSocket(values)
-	return &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return nodes.Dial(ctx, socket)
 	}}}, socket
 }
