@@ -110,7 +110,11 @@ func prepare(dir string) (made bool, err error) {
 	if err := store.MakeDir(dir, 0o750); err != nil {
 		return made, err
 	}
-	return made, os.WriteFile(filepath.Join(dir, unfinished), nil, 0o600)
+	marker, err := os.OpenFile(filepath.Join(dir, unfinished), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // another restore may have begun
+	if err != nil {
+		return made, err
+	}
+	return made, marker.Close()
 }
 
 // finish marks the directory as complete. A directory that already existed keeps its owner, even if root fills it.

@@ -62,3 +62,16 @@ func TestARestoredBrokerGoesOnFromItsBackup(t *testing.T) {
 	}
 	must(t, s.Close())
 }
+
+// TestOneOfTwoRestoresGetsADirectory: the other would fail later, and remove what the first has restored.
+func TestOneOfTwoRestoresGetsADirectory(t *testing.T) {
+	for range 200 {
+		dir, results := t.TempDir(), make(chan error)
+		for range 2 {
+			go func() { _, err := prepare(dir); results <- err }()
+		}
+		if one, other := <-results, <-results; (one == nil) == (other == nil) {
+			t.Fatalf("they are told: %v; %v", one, other)
+		}
+	}
+}

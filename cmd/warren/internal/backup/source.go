@@ -185,16 +185,22 @@ func (s *Source) LetGo(name string) (held bool, err error) {
 func (s *Source) End(name string) {
 	s.mu.Lock()
 	t := s.taking[name]
-	delete(s.taking, name)
 	s.mu.Unlock()
-	if t != nil {
-		t.end()
+	if t == nil {
+		return
 	}
+	t.end() // while it is listed, so that Close waits for it
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.taking, name)
 }
 
 func (t *activeBackup) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.over {
+		return
+	}
 	t.over = true
 	t.idle.Stop()
 	t.letGo()

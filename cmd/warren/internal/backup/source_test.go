@@ -95,3 +95,22 @@ func must(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
+
+// TestCloseWaitsForABackupThatIsEnding: its snapshot must not be closed after the store.
+func TestCloseWaitsForABackupThatIsEnding(t *testing.T) {
+	s := &Source{}
+	must(t, s.Hold("b", 0))
+	ending, closed := make(chan struct{}), make(chan struct{})
+	s.taking["b"].letGo = func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.taking["b"] == nil {
+			t.Error("Close would not find the backup that is ending")
+		}
+		close(ending) // once
+		return true
+	}
+	go func() { <-ending; _ = s.Close(); close(closed) }()
+	s.End("b")
+	<-closed
+}
