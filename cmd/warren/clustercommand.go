@@ -134,14 +134,10 @@ func (c *clusterCall) own(args []string) (rest []string, err error) {
 
 // certifiedNames are what the node's certificate is for: where others reach it.
 func certifiedNames(v *settings.Values) (authority.Names, error) {
-	addresses := []string{clusterAddress(v)}
-	if addresses[0] == "" {
+	if clusterAddress(v) == "" {
 		return authority.Names{}, errors.New("give --cluster-listen, or --cluster-address: the certificate is for where others reach this node")
 	}
-	if v.Boolean("etcd_embed") {
-		addresses = append(addresses, reachedAt(v, "etcd"), reachedAt(v, "etcd_peer"))
-	}
-	names, err := authority.NamesOf(addresses...)
+	names, err := authority.NamesOf(certifiedAddresses(v)...)
 	if errors.Is(err, authority.ErrNoAddress) {
 		return names, fmt.Errorf("%w: give --cluster-address, --etcd-address, --etcd-peer-address as others reach it", err)
 	}

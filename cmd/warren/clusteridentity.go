@@ -30,6 +30,14 @@ func namedFiles(v *settings.Values, prefix string) authority.Files {
 	return authority.Files{Certificate: v.Text(prefix + ".certfile"), Key: v.Text(prefix + ".keyfile"), CA: v.Text(prefix + ".cacertfile")}
 }
 
+// certifiedAddresses returns the addresses at which the node shows its cluster certificate.
+func certifiedAddresses(v *settings.Values) []string {
+	if v.Boolean("etcd_embed") {
+		return []string{clusterAddress(v), reachedAt(v, "etcd"), reachedAt(v, "etcd_peer")}
+	}
+	return []string{clusterAddress(v)}
+}
+
 // clusterIdentity opens the files that the settings name, or else those of warren cluster init and join, in which case own is true; nil if there are none.
 func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err error) {
 	if f := namedFiles(v, "cluster_tls"); f != (authority.Files{}) {
@@ -37,8 +45,11 @@ func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err e
 			return nil, false, errors.New("give all of cacertfile, certfile and keyfile")
 		}
 		if i, err = authority.Open(f); err == nil {
-			host, _, _ := net.SplitHostPort(clusterAddress(v)) // it was checked
-			i.Checks = []authority.Check{i.CheckChain, authority.CheckHost(host)}
+			i.Checks = []authority.Check{i.CheckChain}
+			for _, address := range certifiedAddresses(v) {
+				host, _, _ := net.SplitHostPort(address) // it was checked
+				i.Checks = append(i.Checks, authority.CheckHost(host))
+			}
 		}
 		return i, false, err
 	}
@@ -79,12 +90,7 @@ func watchIdentity(v *settings.Values, i *authority.Identity, failed func(error)
 			failed(fmt.Errorf("other nodes will refuse this one until cluster_tls.certfile %s is replaced: %w", file, err))
 		}
 	}
-	i.Failed = func(err error) {
-		if v.Boolean("etcd_embed") {
-			err = fmt.Errorf("%w. But the embedded etcd reads the files itself, and may take no new connections until they are mended", err)
-		}
-		failed(err)
-	}
+	i.Failed = failed
 }
 
 // etcdTLS returns the TLS configuration for etcd. What the settings do not name is taken from that between nodes, if there is one.

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/authority"
 )
 
 // TestTheHostInAClusterCertificate: a node that others would refuse does not join, and one that listens on the name in its certificate serves.
@@ -38,4 +43,39 @@ func TestTheHostInAClusterCertificate(t *testing.T) {
 	ch := run(t, dir, slices.Concat(certified, second, []string{"--cluster-listen", "localhost:0"})...).channel()
 	declared(t, ch, "q", nil)
 	publish(t, ch, "q", "confirmed")
+}
+
+// TestARenewalNamesAllHostsOfTheNode, or the old certificate stays: the embedded etcd shows it too.
+func TestARenewalNamesAllHostsOfTheNode(t *testing.T) {
+	dir, hosts := authority.Dir(t.TempDir()), []string{"node.test", "client.test", "peer.test"}
+	a, err := dir.Create(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	issue := func(names []string) {
+		_ = os.Remove(dir.NodeFile()) // one that has the names would stay
+		if _, err := dir.Issue(a, authority.Names{DNS: names}, time.Now(), time.Hour); err != nil {
+			t.Fatal(err)
+		}
+	}
+	v, err := settings.Load(settings.Sources{Flags: map[string]string{
+		"cluster_tls.cacertfile": dir.CAFile(), "cluster_tls.certfile": dir.NodeFile(), "cluster_tls.keyfile": dir.NodeFile(), "etcd_embed": "true",
+		"cluster_address": hosts[0] + ":1", "etcd_address": hosts[1] + ":2", "etcd_peer_address": hosts[2] + ":3",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	issue(hosts)
+	i, _, err := clusterIdentity(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n, host := range hosts {
+		if issue(slices.Delete(slices.Clone(hosts), n, n+1)); i.Certificate().Leaf.VerifyHostname(host) != nil {
+			t.Errorf("a certificate without %s is taken", host)
+		}
+	}
+	if issue(append(hosts, "new.test")); i.Certificate().Leaf.VerifyHostname("new.test") != nil {
+		t.Error("a certificate with all hosts is not taken")
+	}
 }
