@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os/exec"
+	"path/filepath"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -46,8 +48,7 @@ func TestWhatARecoveryBringsBackIsFlagged(t *testing.T) {
 	get("lost0", "1", true)
 	get("lost0", "new", false)
 	within(t, clusterPatience, "the messages are moved", func() bool {
-		_, code := l.ctl(fourth, "move_messages", "lost1", "lost0")
-		return code == 0
+		return exec.Command(binary, "ctl", "--data-dir", filepath.Join(l.dir, "n4"), "move_messages", "lost1", "lost0").Run() == nil
 	})
 	get("lost0", "0", true)
 }
