@@ -62,10 +62,26 @@ func (f *logFile) isAt(path string) bool {
 	return unknown == nil && err == nil && os.SameFile(open, named)
 }
 
-// rotateIfDue rotates the file. While that fails, lines go to the file that is open.
+// isCut reports whether the file ends in the middle of a line.
+func (f *logFile) isCut() bool {
+	info, err := f.file.Load().Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	file, err := os.Open(f.name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }()
+	var last [1]byte
+	_, err = file.ReadAt(last[:], info.Size()-1)
+	return err == nil && last[0] != '\n'
+}
+
+// rotateIfDue rotates the file, or opens the new one if that has failed before. Until then lines go to the file that is open.
 func (f *logFile) rotateIfDue() {
 	open, err := f.file.Load().Stat()
-	if err != nil || !f.rotation.isDue(open, time.Now()) {
+	if err != nil || !f.rotation.isDue(open, time.Now()) && (!f.stuck || f.isAt(f.name)) {
 		return
 	}
 	if _, err := os.Readlink(f.name); err == nil { // such as /dev/stdout

@@ -173,10 +173,13 @@ func (j *Journal) outlet(to io.Writer, name string) *outlet {
 	return o
 }
 
-// pathOf returns where a log file of a name is.
+// pathOf returns where a log file of a name is, in full: tools open it from other directories.
 func pathOf(v *settings.Values, name string) string {
 	if dir := v.Text("log.dir"); dir != "" && !filepath.IsAbs(name) {
-		return filepath.Join(dir, name)
+		name = filepath.Join(dir, name)
+	}
+	if work, err := os.Getwd(); err == nil && !filepath.IsAbs(name) {
+		return work + string(filepath.Separator) + name // not cleaned: ".." may follow a link
 	}
 	return name
 }
@@ -201,6 +204,7 @@ func (j *Journal) open(v *settings.Values, name, key string) (*logFile, error) {
 		j.ignore(err)
 	}
 	file.outlet = j.outlet(file, file.name)
+	file.outlet.cut = file.isCut()
 	j.files = append(j.files, file)
 	return file, nil
 }

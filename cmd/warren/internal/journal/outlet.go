@@ -29,7 +29,9 @@ type outlet struct {
 	stalled bool          // writers do not wait for this drain
 	missing int           // lost lines not yet reported to lost
 
-	failing bool // owner: drain
+	// owner: drain
+	failing bool
+	cut     bool // the output ends in the middle of a line, as a full disk leaves it
 }
 
 // Write implements io.Writer. It never fails.
@@ -68,7 +70,7 @@ func (o *outlet) drain() {
 		line := o.waiting[0]
 		o.waiting[0], o.waiting, o.bytes = nil, o.waiting[1:], o.bytes-len(line)
 		o.mu.Unlock()
-		_, err := o.to.Write(line)
+		err := o.write(line)
 		if err != nil && !o.failing {
 			o.failed(err)
 		}
@@ -87,6 +89,18 @@ func (o *outlet) drain() {
 	if lost > 0 {
 		o.lost(lost)
 	}
+}
+
+// write writes a line, so that it does not continue one that was cut short.
+func (o *outlet) write(line []byte) error {
+	if o.cut {
+		line = append([]byte{'\n'}, line...)
+	}
+	n, err := o.to.Write(line)
+	if n > 0 {
+		o.cut = err != nil && line[n-1] != '\n'
+	}
+	return err
 }
 
 // flush gives the queued lines some time to be written.

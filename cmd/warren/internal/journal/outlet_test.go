@@ -13,12 +13,15 @@ import (
 type flawed struct {
 	open chan struct{}
 	err  error
+	room int // bytes that it takes in spite of err
 	got  strings.Builder
 }
 
 func (f *flawed) Write(line []byte) (int, error) {
 	if <-f.open; f.err != nil {
-		return 0, f.err
+		n, _ := f.got.Write(line[:f.room])
+		f.room = 0
+		return n, f.err
 	}
 	return f.got.Write(line)
 }
@@ -62,6 +65,23 @@ func TestAnOutputThatFails(t *testing.T) {
 		synctest.Wait()
 		if got := f.got.String(); got != "b, 3 lost" || *failures != 1 {
 			t.Errorf("%s, after %d failures", got, *failures)
+		}
+	})
+}
+
+// TestALineThatIsCutShortSpoilsNoOther: a disk fills in the middle of a line.
+func TestALineThatIsCutShortSpoilsNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, o, _ := newFlawed()
+		close(f.open)
+		f.err, f.room = syscall.ENOSPC, 2
+		io.WriteString(o, "one\n")
+		io.WriteString(o, "two\n")
+		f.err = nil
+		io.WriteString(o, "three\n")
+		synctest.Wait()
+		if got := f.got.String(); got != "on\nthree\n2 lost" {
+			t.Errorf("%q", got)
 		}
 	})
 }
