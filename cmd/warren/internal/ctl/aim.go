@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,11 +83,13 @@ func (c *call) remoteHost() string {
 		host = u.Hostname()
 	}
 	own, _ := os.Hostname() // on failure only localhost is recognised
-	if host == "localhost" || net.ParseIP(host).IsLoopback() || host == own || strings.HasPrefix(own, host+".") {
+	if isLoopback(host) || host == own || strings.HasPrefix(own, host+".") {
 		return ""
 	}
 	return host
 }
+
+func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
 // needThisMachine is for commands that open the node's files. On machines that are set up alike, they would show those of the wrong node.
 func (c *call) needThisMachine() error {
@@ -112,14 +115,15 @@ func (cl *client) isOtherThan(wanted string) bool {
 	return here != "" && !nodes.Called(here, wanted)
 }
 
-// member returns the cluster's node with a name, or the zero value if there is none or the request fails.
+// member returns the cluster's node with a name, or the zero value if there is none, if several have it, or if the request fails.
 func (cl *client) member(wanted string) nodeOf {
 	var all []nodeOf
 	_ = cl.get(api("nodes"), &all)
-	for _, n := range all {
-		if called(n.Name, wanted) {
-			return n
-		}
+	if at := slices.IndexFunc(all, func(n nodeOf) bool { return n.Name == wanted }); at >= 0 {
+		return all[at]
+	}
+	if all = slices.DeleteFunc(all, func(n nodeOf) bool { return !called(n.Name, wanted) }); len(all) == 1 {
+		return all[0]
 	}
 	return nodeOf{}
 }
