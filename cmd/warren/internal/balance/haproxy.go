@@ -3,20 +3,17 @@ package balance
 import (
 	"errors"
 	"fmt"
-	"net"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 )
 
 // Node is a node that clients may be sent to.
 type Node struct {
 	Name string
-	Host string // where others reach it
 	Zone string
-	// Ports are those of its listeners, by protocol as the HTTP API names them; 0: it has none.
-	AMQP, AMQPS, HTTP, HTTPS int
+	// Where others reach its listeners, as host:port; empty: it has none.
+	AMQP, AMQPS, HTTP, HTTPS string
 }
 
 // HAProxy holds the parameters of a configuration of HAProxy.
@@ -75,8 +72,8 @@ const balancing = `
 type service struct {
 	name    string
 	bind    int
-	port    func(*Node) int // of a node; 0: it has none
-	tls     string          // a certificate for it
+	address func(*Node) string // of a node; empty: it has none
+	tls     string             // a certificate for it
 	greeted bool
 	proxy   bool
 	follows bool // it uses the health check of the service amqp, where the node has that
@@ -90,17 +87,17 @@ func (h *HAProxy) Config() (string, error) {
 	if h.Zone != "" && !slices.ContainsFunc(h.Nodes, func(n Node) bool { return n.Zone == h.Zone }) {
 		return "", fmt.Errorf("no running node is in the zone %q", h.Zone)
 	}
-	amqps := service{name: "amqps", bind: 5671, port: func(n *Node) int { return n.AMQPS }, proxy: h.Proxy, follows: true}
+	amqps := service{name: "amqps", bind: 5671, address: func(n *Node) string { return n.AMQPS }, proxy: h.Proxy, follows: true}
 	if h.Certificate != "" {
-		amqps.port, amqps.tls = func(n *Node) int { return n.AMQP }, h.Certificate
+		amqps.address, amqps.tls = func(n *Node) string { return n.AMQP }, h.Certificate
 	}
 	services := []service{
-		{name: "amqp", bind: 5672, port: func(n *Node) int { return n.AMQP }, greeted: true, proxy: h.Proxy}, amqps,
-		{name: "management", bind: 15672, port: func(n *Node) int { return n.HTTP }},
-		{name: "management-tls", bind: 15671, port: func(n *Node) int { return n.HTTPS }},
+		{name: "amqp", bind: 5672, address: func(n *Node) string { return n.AMQP }, greeted: true, proxy: h.Proxy}, amqps,
+		{name: "management", bind: 15672, address: func(n *Node) string { return n.HTTP }},
+		{name: "management-tls", bind: 15671, address: func(n *Node) string { return n.HTTPS }},
 	}
 	services = slices.DeleteFunc(services, func(s service) bool {
-		return !slices.ContainsFunc(h.Nodes, func(n Node) bool { return s.port(&n) != 0 })
+		return !slices.ContainsFunc(h.Nodes, func(n Node) bool { return s.address(&n) != "" })
 	})
 	if len(services) == 0 {
 		return "", errors.New("no node of the cluster listens for clients")
@@ -122,16 +119,16 @@ func (h *HAProxy) listen(out *strings.Builder, s *service) {
 	reserve := false
 	for i := range h.Nodes {
 		n := &h.Nodes[i]
-		port := s.port(n)
-		if port == 0 {
+		address := s.address(n)
+		if address == "" {
 			continue
 		}
-		fmt.Fprintf(&servers, "    server %s %s", safeName(n.Name), net.JoinHostPort(n.Host, strconv.Itoa(port)))
+		fmt.Fprintf(&servers, "    server %s %s", safeName(n.Name), address)
 		if h.Zone != "" && n.Zone != h.Zone {
 			servers.WriteString(" backup")
 			reserve = true
 		}
-		if s.follows && n.AMQP != 0 {
+		if s.follows && n.AMQP != "" {
 			servers.WriteString(" no-check track amqp/" + safeName(n.Name))
 		}
 		servers.WriteString("\n")

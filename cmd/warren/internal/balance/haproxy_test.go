@@ -6,7 +6,7 @@ import (
 )
 
 func TestTheNameOfACertificateIsOneWord(t *testing.T) {
-	h := HAProxy{Nodes: []Node{{Name: "n", Host: "10.0.0.1", AMQP: 5672}}, Certificate: "/etc/it's #1\n\"ä\"\\.pem"}
+	h := HAProxy{Nodes: []Node{{Name: "n", AMQP: "10.0.0.1:5672"}}, Certificate: "/etc/it's #1\n\"ä\"\\.pem"}
 	const want = `crt /etc/it\x27s\x20\x231\x0a\x22ä\x22\x5c.pem` + "\n"
 	if config, err := h.Config(); err != nil || !strings.Contains(config, want) {
 		t.Error(config, err)

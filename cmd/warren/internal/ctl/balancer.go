@@ -81,7 +81,7 @@ func (c *call) haproxy(known map[string]balance.Node) (*balance.HAProxy, error) 
 	}
 	h := &balance.HAProxy{Cluster: o.Cluster, Zone: c.more["zone"], Proxy: c.has("proxy-protocol"), Certificate: c.more["certificate"]}
 	for _, n := range nodes {
-		if b := n.balanced(o.Listeners); n.Running && (b.AMQP != 0 || b.AMQPS != 0) {
+		if b := n.balanced(o.Listeners); n.Running && b.AMQP+b.AMQPS != "" {
 			known[n.Name] = b
 		}
 		if b, is := known[n.Name]; is {
@@ -91,23 +91,29 @@ func (c *call) haproxy(known map[string]balance.Node) (*balance.HAProxy, error) 
 	return h, nil
 }
 
-// balanced returns the node as a load balancer sees it.
+// balanced returns the node as a load balancer sees it. Listeners on loopback, where the HTTP API is by default, count only if clients
+// connect there too: on another machine such an address is the balancer's own.
 func (n *nodeOf) balanced(listeners []listener) balance.Node {
+	own := overviewOf{Node: n.Name, Listeners: listeners}.own()
 	host, _, _ := net.SplitHostPort(n.Address) // a standalone broker has no cluster address
-	ports := map[string]int{}
-	for _, l := range listeners {
-		if l.Node != n.Name {
-			continue
-		}
-		if ip := net.ParseIP(l.IP); ip != nil && !ip.IsUnspecified() { // it listens only on this address
+	for _, l := range own {
+		if l.iface() == l.IP && !isLoopback(l.IP) {
 			host = l.IP
 		}
-		ports[l.Protocol] = l.Port
 	}
-	return balance.Node{
-		Name: n.Name, Zone: n.Zone, Host: cmp.Or(host, "127.0.0.1"),
-		AMQP: ports["amqp"], AMQPS: ports["amqp/ssl"], HTTP: ports["http"], HTTPS: ports["https"],
+	all, public := map[string]string{}, map[string]string{}
+	for _, l := range own {
+		if l.iface() != l.IP { // it listens on all interfaces
+			l.IP = cmp.Or(host, "127.0.0.1")
+		}
+		if all[l.Protocol] = net.JoinHostPort(l.IP, strconv.Itoa(l.Port)); !isLoopback(l.IP) {
+			public[l.Protocol] = all[l.Protocol]
+		}
 	}
+	if public["amqp"]+public["amqp/ssl"] != "" {
+		all = public
+	}
+	return balance.Node{Name: n.Name, Zone: n.Zone, AMQP: all["amqp"], AMQPS: all["amqp/ssl"], HTTP: all["http"], HTTPS: all["https"]}
 }
 
 // replace replaces the file, and runs the balancer's reload command.
