@@ -42,6 +42,9 @@ func grow(c *call) (output, error) {
 	if err := cmp.Or(badVHosts, badNames); err != nil {
 		return output{}, fail(exitData, "%v", err)
 	}
+	if err := c.client.get(api("nodes", c.args[0]), nil); err != nil { // a single broker would accept any name
+		return output{}, ifMissing(err, fail(exitData, "there is no node %s in the cluster", c.args[0]))
+	}
 	body := object{"strategy": c.args[1], "vhost_pattern": inVHosts, "queue_pattern": named}
 	if err := c.client.do(http.MethodPost, api("queues", "quorum", "replicas", "on", c.args[0], "grow"), body, nil); err != nil {
 		return output{}, asData(err)

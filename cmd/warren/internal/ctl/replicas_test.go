@@ -12,6 +12,7 @@ func TestRunbooksForNodes(t *testing.T) {
 		"GET /api/overview": `{"node":"a"}`, "GET /api/nodes": `[{"name":"a"},{"name":"b"}]`, "GET /api/warren/groups": `[{"moving":false}]`,
 		"GET /api/queues/%2F/q": q, "GET /api/queues/%2F/classic": classic, "GET /api/queues?columns=vhost,name,members": "[" + q + "," + classic + "]",
 		"DELETE /api/queues/quorum/replicas/on/c/shrink": "202 ", "DELETE /api/queues/quorum/replicas/on/d/shrink": "202 ",
+		"GET /api/nodes/c": "{}", "POST /api/queues/quorum/replicas/on/nobody/grow": "[]", // as a single broker answers
 		"POST /api/queues/quorum/replicas/on/c/grow": "[]", "POST /api/queues/quorum/%2F/q/replicas/add": "204 ",
 		"DELETE /api/queues/quorum/%2F/q/replicas/delete": `400 {"reason":"not_a_member"}`,
 	})
@@ -20,7 +21,7 @@ func TestRunbooksForNodes(t *testing.T) {
 		code int
 		says string
 	}{
-		{"grow c all", 0, "/\tq\t3\tok"}, {"grow c odd", exitUsage, "neither all nor even"},
+		{"grow c all", 0, "/\tq\t3\tok"}, {"grow c odd", exitUsage, "neither all nor even"}, {"grow nobody all", exitData, "no node nobody"},
 		{"shrink d", 0, "/\tq\t3\tok"}, {"shrink c --errors-only", 0, "q\t3\terror"}, {"shrink nobody", exitData, ""},
 		{"add_member q d", 0, "all queues that share the group"},
 		{"delete_member q d", 0, ""}, {"delete_member classic a", exitData, "neither"},
