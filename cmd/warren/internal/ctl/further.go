@@ -7,6 +7,7 @@ import (
 	"math/big"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,10 +52,7 @@ var furtherCommands = slices.Concat([]*command{
 	{name: "restart_vhost", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Does nothing: a vhost runs as long as the node does",
 		banner: bannerOf("Trying to restart vhost '{vhost}' on node '{node}' ..."),
 		run: func(c *call) (output, error) {
-			if c.vhostExists(c.host()) != nil {
-				return output{}, fail(exitSoftware, "Failed to start vhost '%s': there is none", c.host())
-			}
-			return output{}, nil
+			return output{}, ifMissing(c.client.get(c.path("vhosts/{vhost}"), nil), fail(exitSoftware, "Failed to start vhost '%s': there is none", c.host()))
 		}},
 }, idleCommands())
 
@@ -143,7 +141,7 @@ func priorityOf(policy object) *big.Rat {
 	return priority
 }
 
-// tailBytes is how much of the end of a log is read.
+// tailBytes is how much of the end of a log is read first.
 const tailBytes = 1 << 20
 
 // logTail shows the end of the first log file.
@@ -156,7 +154,7 @@ func logTail(c *call) (output, error) {
 	if err = cmp.Or(err, c.needThisMachine()); err != nil {
 		return output{}, err
 	}
-	at := slices.IndexFunc(n.LogFiles, func(name string) bool { return strings.HasPrefix(name, "/") })
+	at := slices.IndexFunc(n.LogFiles, filepath.IsAbs)
 	if at < 0 {
 		return output{}, fail(exitUnavailable, "the log goes to %s, and to no file; log.file names one", strings.Join(n.LogFiles, ", "))
 	}
@@ -169,12 +167,15 @@ func logTail(c *call) (output, error) {
 	if err != nil {
 		return output{}, err
 	}
-	end := make([]byte, min(info.Size(), tailBytes))
-	if _, err := file.ReadAt(end, info.Size()-int64(len(end))); err != nil {
-		return output{}, err
+	for size := int64(tailBytes); ; size *= 2 {
+		end := make([]byte, min(info.Size(), size))
+		if _, err := file.ReadAt(end, info.Size()-int64(len(end))); err != nil {
+			return output{}, err
+		}
+		if all := strings.Split(strings.TrimRight(string(end), "\n"), "\n"); len(all) > lines || size >= info.Size() { // the first may be cut
+			return message("%s", strings.Join(all[max(0, len(all)-lines):], "\n")), nil
+		}
 	}
-	all := strings.Split(strings.TrimRight(string(end), "\n"), "\n")
-	return message("%s", strings.Join(all[max(0, len(all)-lines):], "\n")), nil
 }
 
 // forgetLogins makes every running node clear its cache of authentication and authorisation results.

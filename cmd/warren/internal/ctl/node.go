@@ -315,20 +315,28 @@ func (c *call) await(holds func() bool) error {
 	return c.until(holds)
 }
 
-// report collects everything that support would ask for.
+// report collects everything that support would ask for. A part that fails does not keep the others out.
 func report(c *call) (output, error) {
+	if _, _, err := c.process(); err != nil {
+		return output{}, err
+	}
 	var b strings.Builder
-	for _, name := range []string{"status", "cluster_status", "environment", "list_vhosts", "list_connections", "list_queues", "list_exchanges", "list_bindings", "list_policies"} {
-		cmd := find("rabbitmqctl", name)
-		inner := *c
-		inner.cmd, inner.args, inner.Stdout, inner.formatter = cmd, nil, &b, ""
-		if cmd.banner != nil {
-			fmt.Fprintln(&b, cmd.banner(&inner))
+	add := func(vhost string, names ...string) {
+		for _, name := range names {
+			inner := *c
+			inner.cmd, inner.args, inner.Stdout, inner.formatter, inner.vhost = find("rabbitmqctl", name), nil, &b, "", vhost
+			fmt.Fprintln(&b, inner.cmd.banner(&inner))
+			if err := inner.cmd.perform(&inner); err != nil {
+				fmt.Fprintln(&b, err)
+			}
+			b.WriteString("\n")
 		}
-		if err := cmd.perform(&inner); err != nil {
-			fmt.Fprintln(&b, err)
-		}
-		b.WriteString("\n")
+	}
+	add("", "status", "cluster_status", "environment", "list_vhosts", "list_connections")
+	var vhosts []object
+	_ = c.client.get(api("vhosts")+"?columns=name", &vhosts) // list_vhosts has shown a failure
+	for _, v := range vhosts {
+		add(nameOf(v), "list_queues", "list_exchanges", "list_bindings", "list_policies")
 	}
 	return output{text: b.String()}, nil
 }

@@ -10,10 +10,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/warrenmq/warren/broker/redact"
+	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
@@ -123,16 +126,16 @@ func ownCertificates(c *call) (output, error) {
 	if err := c.needThisMachine(); err != nil {
 		return output{}, err
 	}
-	var settings map[string]string
-	if err := c.client.get("/control/settings", &settings); err != nil {
+	var values map[string]string
+	if err := c.client.get("/control/settings", &values); err != nil {
 		return output{}, asData(err)
 	}
 	o := output{columns: []string{"setting", "file", "subject", "issuer", "not_before", "not_after"}}
-	for _, key := range sorted(settings) {
-		if !strings.HasSuffix(key, "certfile") || settings[key] == "" {
+	for _, key := range sorted(values) {
+		if !strings.HasSuffix(key, "certfile") || values[key] == "" {
 			continue
 		}
-		text, err := pemfile.Read(settings[key])
+		text, err := pemfile.Read(values[key])
 		if err != nil {
 			return output{}, fail(exitUnavailable, "%s: %v", key, err)
 		}
@@ -142,16 +145,25 @@ func ownCertificates(c *call) (output, error) {
 			}
 			one, err := x509.ParseCertificate(block.Bytes)
 			if err != nil {
-				return output{}, fail(exitUnavailable, "%s: %s: %v", key, settings[key], err)
+				return output{}, fail(exitUnavailable, "%s: %s: %v", key, values[key], err)
 			}
-			o.rows = append(o.rows, []any{key, settings[key], one.Subject.String(), one.Issuer.String(), one.NotBefore.UTC().Format(time.RFC3339), one.NotAfter.UTC().Format(time.RFC3339)})
+			o.rows = append(o.rows, []any{key, values[key], one.Subject.String(), one.Issuer.String(), one.NotBefore.UTC().Format(time.RFC3339), one.NotAfter.UTC().Format(time.RFC3339)})
 		}
 	}
 	return o, nil
 }
 
-// secretWords mark the names of variables that hold secrets.
-var secretWords = []string{"PASS", "SECRET", "COOKIE", "KEY"}
+// secretWord marks what may be a secret in the name of a variable, or among Erlang's arguments.
+var secretWord = regexp.MustCompile(`(?i)PASS|SECRET|COOKIE|KEY`)
+
+// shownVariable returns the value of a variable without its secrets.
+func shownVariable(name, value string) string {
+	isSecret := slices.ContainsFunc(settings.List, func(s settings.Setting) bool { return s.Secret && slices.Contains(s.Variables(), name) })
+	if isSecret || secretWord.MatchString(name) && !strings.HasSuffix(name, "_FILE") || strings.HasSuffix(name, "_ARGS") && secretWord.MatchString(value) {
+		return settings.Masked
+	}
+	return redact.URLs(value)
+}
 
 // brokerEnvironment reads the environment of the broker's process.
 func brokerEnvironment(c *call) (output, error) {
@@ -170,9 +182,7 @@ func brokerEnvironment(c *call) (output, error) {
 		if !strings.HasPrefix(name, "RABBITMQ_") && !strings.HasPrefix(name, "WARREN_") {
 			continue
 		}
-		if slices.ContainsFunc(secretWords, func(w string) bool { return strings.Contains(name, w) }) && !strings.HasSuffix(name, "_FILE") {
-			said = "***"
-		}
+		said = shownVariable(name, said)
 		lines, value[name] = append(lines, name+"="+said), said
 	}
 	slices.Sort(lines)
