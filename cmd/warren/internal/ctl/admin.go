@@ -69,8 +69,9 @@ health_check local_alarms, feature_flags enable_all, users permissions
 
 func runAdmin(i Invocation) int {
 	a := &admin{Invocation: i, values: map[string]string{}, query: url.Values{}, format: "table"}
-	flags, rest, err := adminOptions(toV1(withUsername(i.Args)))
-	if err == nil && flags["help"] == "" && flags["version"] == "" && len(rest) > 0 {
+	args, untranslated := toV1(withUsername(i.Args))
+	flags, rest, err := adminOptions(args)
+	if err = cmp.Or(untranslated, err); err == nil && flags["help"] == "" && flags["version"] == "" && len(rest) > 0 {
 		if err = a.connect(flags); err == nil {
 			err = a.run(rest)
 		}
@@ -187,15 +188,11 @@ func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if flags["username"] != "" || flags["password"] != "" || u.User == nil {
+	if flags["username"] != "" || flags["password"] != "" {
 		u.User = url.UserPassword(cmp.Or(flags["username"], u.User.Username(), "guest"), cmp.Or(flags["password"], "guest"))
 	}
-	cl, err := newClient(u.String(), timeout)
-	if err != nil {
-		return err
-	}
-	a.client = cl
-	return cl.secure(flags)
+	a.client, err = newClient(u.String(), timeout, flags)
+	return err
 }
 
 // adminURL completes a base URI, which may be empty, from the options.

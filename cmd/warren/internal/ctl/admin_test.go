@@ -1,10 +1,13 @@
 package ctl
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"io"
 	"log"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -209,6 +212,30 @@ func TestAdminTrustsTheAuthorityThatIsNamed(t *testing.T) {
 		if _, stderr, code := f.run("rabbitmqadmin", "-U", server.URL, option, "list", "queues"); code != want {
 			t.Errorf("%s: exit code %d, %s", option, code, stderr)
 		}
+	}
+	if _, stderr, code := f.run("rabbitmqadmin", "-U", server.URL+"?cacertfile="+ca, "list", "queues"); code != 0 {
+		t.Errorf("in the address: exit code %d, %s", code, stderr)
+	}
+}
+
+// TestAdminLogsInByTheCertificateOfItsAddress, as the other tools do: it shows that, and sends no password.
+func TestAdminLogsInByTheCertificateOfItsAddress(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(r.TLS.PeerCertificates) == 0 || r.Header.Get("Authorization") != "" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	server.TLS = &tls.Config{ClientAuth: tls.RequestClientCert}
+	server.StartTLS()
+	defer server.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
+	file := filepath.Join(t.TempDir(), "both.pem")
+	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	if err := errors.Join(err, os.WriteFile(file, both, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, stderr, code := newFake(t, nil).run("rabbitmqadmin", "-k", "-U", server.URL+"?certfile="+file+"&keyfile="+file, "list", "queues"); code != 0 {
+		t.Errorf("exit code %d, %s", code, stderr)
 	}
 }
 

@@ -115,6 +115,7 @@ func (cl *client) secure(flags map[string]string) error {
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
-	cl.http.Transport = &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	cl.http.Transport, transport.TLSClientConfig = transport, config
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // kind describes a noun of rabbitmqadmin: its API path and its keys.
@@ -39,10 +40,14 @@ var jsonKeys = map[string]bool{
 	"auto_delete": true, "durable": true, "internal": true, "arguments": true, "tracing": true, "value": true, "definition": true, "priority": true,
 }
 
-// decoded reads a value of the command line as JSON.
-func decoded(text string) (any, error) {
-	var value any
-	if err := decode([]byte(text), &value); err != nil {
+// readJSON reads a value of the command line. All of it has to be JSON: a decoder alone would stop after 10 in 10k.
+func readJSON(text string, into any) bool {
+	return utf8.ValidString(text) && json.Valid([]byte(text)) && decode([]byte(text), into) == nil
+}
+
+// decoded is readJSON with rabbitmqadmin's error.
+func decoded(text string) (value any, _ error) {
+	if !readJSON(text, &value) {
 		return nil, fmt.Errorf("Could not parse JSON:\n  %s", text) //nolint:staticcheck // RabbitMQ's words
 	}
 	return value, nil

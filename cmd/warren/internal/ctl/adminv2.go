@@ -49,7 +49,8 @@ func asCommand(args []string) []string {
 		return nil
 	}
 	said := map[string]string{}
-	for _, pair := range pairs("", args[2:]) {
+	given, _ := pairs("", args[2:]) // adminOptions has left none without a value
+	for _, pair := range given {
 		key, value, _ := strings.Cut(pair, "=")
 		said[key] = value
 	}
@@ -116,14 +117,15 @@ var v2Defaults = map[string][]string{
 }
 
 // toV1 translates a v2 command line to the v1 grammar. A v1 command line is returned unchanged.
-func toV1(args []string) []string {
+func toV1(args []string) ([]string, error) {
 	at := adminCommand(args)
 	if len(args) < at+2 {
-		return args
+		return args, nil
 	}
 	verb, noun, options := args[at], args[at+1], args[at+2:]
 	if v2Aliases[verb+" "+noun] != "" { // handled by admin.run
-		return slices.Concat(args[:at], []string{verb, noun}, pairs("", options))
+		given, err := pairs("", options)
+		return slices.Concat(args[:at], []string{verb, noun}, given), err
 	}
 	if does, is := map[string]string{"bind": "declare", "unbind": "delete"}[noun]; is && verb == "exchanges" {
 		verb, noun = "bindings", does
@@ -138,7 +140,7 @@ func toV1(args []string) []string {
 	}
 	alone := slices.Contains([]string{"message", "messages", "definitions"}, noun)
 	if !swapped && !alone && !slices.ContainsFunc(options, isV2Option) {
-		return args
+		return args, nil
 	}
 	command := []string{verb}
 	if noun == "definitions" && (verb == "export" || verb == "import") {
@@ -156,7 +158,8 @@ func toV1(args []string) []string {
 	} else {
 		command = append(command, strings.Replace(noun, "stream", "queue", 1))
 	}
-	return slices.Concat(args[:at], command, defaults, pairs(noun, options))
+	given, err := pairs(noun, options)
+	return slices.Concat(args[:at], command, defaults, given), err
 }
 
 // withUsername spells out --user, which v1 takes for --username. After the command it is an option of v2, unless the line is v1's: it has
@@ -207,26 +210,24 @@ var anywhere = []string{"help", "vhost", "quiet", "non-interactive", "table-styl
 // attachedVHost matches -Vname.
 var attachedVHost = regexp.MustCompile(`^-V[^=]`)
 
-// v2Switches are the options that need no value; v2Names are those that name an object.
-var (
-	v2Switches = strings.Fields("idempotently stdin stdout")
-	v2Names    = strings.Fields("name n queue q vhost V user username source destination component")
-)
+// v2Switches are the options that need no value.
+var v2Switches = strings.Fields("idempotently stdin stdout durable auto_delete internal tracing")
 
-// valueOf takes an option's value from the words that follow it. A missing name, typically an unset shell variable, is empty; any other
-// missing value is true.
-func valueOf(name string, words []string) (value string, rest []string) {
+// valueOf takes an option's value from the words that follow it. A missing one is typically an unset shell variable.
+func valueOf(name string, words []string) (value string, rest []string, err error) {
+	isGlobal := v1Keys[name] == "" && adminSwitches["--"+name]+adminSwitches["-"+name] != ""
+	isSwitch := isGlobal || slices.Contains(v2Switches, strings.ReplaceAll(name, "-", "_"))
 	switch {
-	case len(words) > 0 && !strings.HasPrefix(words[0], "--") && (isTruth(words[0]) || !slices.Contains(v2Switches, name)):
-		return words[0], words[1:]
-	case slices.Contains(v2Names, name):
-		return "", words
+	case len(words) > 0 && !strings.HasPrefix(words[0], "--") && (isTruth(words[0]) || !isSwitch):
+		return words[0], words[1:], nil
+	case isSwitch:
+		return "true", words, nil
 	}
-	return "true", words
+	return "", nil, usage("option --%s is unknown, or wants a value", name)
 }
 
 // pairs converts options to key=value pairs.
-func pairs(noun string, options []string) (list []string) {
+func pairs(noun string, options []string) (list []string, err error) {
 	for len(options) > 0 {
 		text := options[0]
 		options = options[1:]
@@ -236,7 +237,9 @@ func pairs(noun string, options []string) (list []string) {
 		}
 		name, value, assigned := strings.Cut(strings.TrimLeft(text, "-"), "=")
 		if !assigned {
-			value, options = valueOf(name, options)
+			if value, options, err = valueOf(name, options); err != nil {
+				return nil, err
+			}
 		}
 		key := cmp.Or(v1Keys[name], strings.ReplaceAll(name, "-", "_"))
 		switch {
@@ -253,5 +256,5 @@ func pairs(noun string, options []string) (list []string) {
 		}
 		list = append(list, key+"="+value)
 	}
-	return list
+	return list, nil
 }

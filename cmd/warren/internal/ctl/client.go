@@ -14,6 +14,7 @@ import (
 	"os"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
@@ -51,7 +52,7 @@ func connect(c *call) (*client, error) {
 		return nil, nil
 	}
 	if address != "" {
-		return newClient(address, timeout)
+		return newClient(address, timeout, map[string]string{})
 	}
 	home := socketClient(c.Socket, timeout)
 	if c.options.node == "" && c.Node != "" && home.isOtherThan(c.Node) {
@@ -66,8 +67,9 @@ func connect(c *call) (*client, error) {
 // errAddress does not quote the address, which may hold a password.
 var errAddress = fail(exitUsage, "the address is not of the form http://user:password@host:15672")
 
-// newClient returns a TCP client for an address such as http://user:password@host:15672. The query may name files for TLS.
-func newClient(address string, timeout time.Duration) (*client, error) {
+// newClient returns a TCP client for an address such as http://user:password@host:15672. The query may name the files for TLS that
+// rabbitmqadmin's options, flags, do not.
+func newClient(address string, timeout time.Duration, flags map[string]string) (*client, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errAddress
@@ -77,10 +79,8 @@ func newClient(address string, timeout time.Duration) (*client, error) {
 	if cl.user == nil && u.Query().Get("certfile") == "" { // otherwise the certificate names the user
 		cl.user = url.UserPassword("guest", "guest")
 	}
-	if q := u.Query(); len(q) > 0 {
-		err = cl.secure(map[string]string{"ca": q.Get("cacertfile"), "cert": q.Get("certfile"), "key": q.Get("keyfile")})
-	}
-	return cl, err
+	fillOptions(flags, map[string]string{"cacertfile": "ca", "certfile": "cert", "keyfile": "key"}, u.Query().Get)
+	return cl, cl.secure(flags)
 }
 
 // socketClient returns a client that uses a unix socket.
@@ -155,6 +155,9 @@ func (cl *client) do(method, path string, in, out any, headers ...string) error 
 	case []byte:
 		body = bytes.NewReader(in)
 	default:
+		if !utf8.ValidString(fmt.Sprint(in)) { // JSON would replace the bytes, and make another password or pattern of it
+			return fail(exitUsage, "an argument is not UTF-8")
+		}
 		text, err := json.Marshal(in)
 		if err != nil {
 			return err

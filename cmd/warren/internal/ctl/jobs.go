@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
@@ -105,9 +104,6 @@ func (c *call) moveElsewhere() (output, error) {
 
 // move starts a job, and waits for it unless --no-wait is given.
 func (c *call) move(match string, to any) (output, error) {
-	if !utf8.ValidString(fmt.Sprintln(match, to)) { // JSON encoding would replace the bytes, and other messages would match
-		return output{}, fail(exitUsage, "the conditions or the target are not UTF-8")
-	}
 	var j jobOf
 	body := map[string]any{"match": match, "to": to}
 	if err := c.client.do(http.MethodPost, api("queues", c.host(), c.args[0], "moves"), body, &j); err != nil {

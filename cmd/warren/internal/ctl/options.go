@@ -163,9 +163,11 @@ func (o *options) interpret() (err error) {
 		}
 	}
 	if text, given := o.more["priority"]; given {
-		if _, err := strconv.Atoi(text); err != nil {
+		priority, err := strconv.Atoi(text)
+		if err != nil {
 			return fmt.Errorf("Invalid options for this command:\n--priority : %s", text) //nolint:staticcheck // RabbitMQ's words
 		}
+		o.more["priority"] = strconv.Itoa(priority) // JSON has neither 05 nor +5
 	}
 	if o.formatter != "" && !slices.Contains(formatters, o.formatter) {
 		return fmt.Errorf("the formatter %q is unknown, there are %s", o.formatter, strings.Join(formatters, ", "))

@@ -187,13 +187,15 @@ func printProse(to io.Writer, lines string) error {
 	return err
 }
 
+var inQuotes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
 // term formats a value within an argument table.
 func term(value any) string {
 	switch v := value.(type) {
 	case nil:
 		return "undefined"
 	case string:
-		return `"` + escapes.Replace(strings.ReplaceAll(v, `\`, `\\`)) + `"`
+		return `"` + escapes.Replace(inQuotes.Replace(v)) + `"`
 	case object:
 		parts := each(sorted(v), func(key string) string { return fmt.Sprintf("{%q,%s}", key, term(v[key])) })
 		return "[" + strings.Join(parts, ",") + "]"

@@ -83,7 +83,7 @@ func invalid(err error) error {
 
 func (c *call) setParameter(value, path string, parameter object) error {
 	var v any
-	if decode([]byte(value), &v) != nil {
+	if !readJSON(value, &v) {
 		return notJSON(value)
 	}
 	parameter["value"] = v

@@ -303,7 +303,7 @@ func withExitCode(code int, err error) error {
 // parseObject parses a JSON object from the command line.
 func parseObject(text string) (object, error) {
 	var o object
-	if decode([]byte(text), &o) != nil || o == nil {
+	if !readJSON(text, &o) || o == nil {
 		return nil, notJSON(text)
 	}
 	return o, nil
