@@ -58,3 +58,13 @@ func TestWhatABudgetMeans(t *testing.T) {
 		}
 	}
 }
+
+// TestADiskKeepsRoomForWhatIsUnderWay: a small one gets small memtables, and a reserve that leaves most of it to messages.
+func TestADiskKeepsRoomForWhatIsUnderWay(t *testing.T) {
+	for total, memTable := range map[uint64]uint64{0: 32 << 20, 32 << 20: 1 << 20, 256 << 20: 4 << 20, 1 << 40: 32 << 20} {
+		o := store.Options{MemTableBytes: 32 << 20}
+		if reserve := FitDisk(total, &o); o.MemTableBytes != memTable || reserve != memTablesMost*memTable {
+			t.Errorf("a disk of %d bytes: memtables of %d, a reserve of %d", total, o.MemTableBytes, reserve)
+		}
+	}
+}

@@ -157,3 +157,16 @@ func TestEventsAreChosenByARegularExpression(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+func TestADeletionKeepsItsConditions(t *testing.T) {
+	for option, query := range map[string]string{"--if-empty": "if-empty=true", "-e": "if-empty=true", "--if-unused": "if-unused=true", "-u": "if-unused=true"} {
+		f := newFake(t, map[string]string{"GET /api/queues/v/q": "{}"})
+		if f.run("rabbitmqctl", "delete_queue", "-p", "v", "q", option); !slices.Equal(f.changes(), []string{"DELETE /api/queues/v/q?" + query}) {
+			t.Errorf("%s: %q", option, f.changes())
+		}
+	}
+	f := newFake(t, nil)
+	if _, _, code := f.run(ownTool, "delete_messages", "q", " "); code != exitUsage || len(f.asked) > 0 {
+		t.Errorf("messages without conditions: exit code %d, asked %q", code, f.asked)
+	}
+}

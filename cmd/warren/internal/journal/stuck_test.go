@@ -64,3 +64,28 @@ func TestFilesAreNamedByTheirWholePath(t *testing.T) {
 		t.Errorf("%q", j.Names)
 	}
 }
+
+func TestAFileThatCannotBeCompressedStays(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "log.0")
+	must(t, errors.Join(os.WriteFile(name, []byte("old"), 0o600), os.Mkdir(name+".gz", 0o700)))
+	compress(name)
+	if text, err := os.ReadFile(name); string(text) != "old" {
+		t.Error(err)
+	}
+}
+
+// TestALinkIsNotRotated: it may be /dev/stdout.
+func TestALinkIsNotRotated(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Symlink("target", filepath.Join(dir, "log")); err != nil {
+		t.Skip("there are no links here:", err)
+	}
+	f := rotated(t, dir, "size", "1").files[0]
+	for _, line := range []string{"a", "b"} {
+		_, err := f.Write([]byte(line))
+		must(t, err)
+	}
+	if got := contents(t, dir); got["log"] != "ab" || got["target"] != "ab" {
+		t.Errorf("%q", got)
+	}
+}
