@@ -37,7 +37,8 @@ type Backend struct {
 
 // question is the cache key: a login alone, or a login and a permission check.
 type question struct {
-	login [sha256.Size]byte
+	login   [sha256.Size]byte
+	isCheck bool // the Question about a vhost without a name is empty too
 	auth.Question
 }
 
@@ -85,7 +86,7 @@ func (b *Backend) wrap(q question, account *auth.Account) *auth.Account {
 	}
 	remembering := *account
 	remembering.Check = func(ctx context.Context, asked auth.Question) error {
-		one := question{q.login, asked}
+		one := question{q.login, true, asked}
 		_, err := b.get(one, func() (*auth.Account, error) { return nil, account.Check(ctx, asked) })
 		return err
 	}

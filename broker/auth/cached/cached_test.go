@@ -2,20 +2,21 @@ package cached
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/warrenmq/warren/broker/auth"
 )
 
-// backend lets everybody in, and does something meanwhile.
+// backend lets everybody log in, allows nothing, and does something meanwhile.
 type backend func()
 
 func (backend) Name() string { return "test" }
 
 func (b backend) Login(context.Context, *auth.Credentials) (*auth.Account, error) {
 	b()
-	return &auth.Account{Name: "bob"}, nil
+	return &auth.Account{Name: "bob", Check: func(context.Context, auth.Question) error { return auth.ErrRefused }}, nil
 }
 
 // TestForgetWhileSomebodyAsks: what was asked before is not remembered.
@@ -49,5 +50,16 @@ func TestALoginIsNotRememberedPastItsExpiry(t *testing.T) {
 	}
 	if asked != 2 {
 		t.Errorf("it was asked %d times", asked)
+	}
+}
+
+// TestALoginIsNoAnswerAboutAVHost, not even about one whose name is empty.
+func TestALoginIsNoAnswerAboutAVHost(t *testing.T) {
+	account, err := New(backend(func() {}), time.Hour, false).Login(t.Context(), &auth.Credentials{User: "bob"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := account.Check(t.Context(), auth.Question{VHost: ""}); !errors.Is(err, auth.ErrRefused) {
+		t.Errorf("the answer is %v", err)
 	}
 }
