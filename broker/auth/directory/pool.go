@@ -28,7 +28,7 @@ type pool struct {
 	until time.Time
 }
 
-// passOverTime is how long a server that left a request unanswered is tried last.
+// passOverTime is how long a server that left a request or a new connection unanswered is tried last.
 const passOverTime = 5 * time.Minute
 
 // link is a connection with the index of its server.
@@ -141,10 +141,13 @@ func (p *pool) connect(ctx context.Context) (*link, error) {
 	for i := range p.config.Servers {
 		index := (first + i) % len(p.config.Servers)
 		server := p.config.Servers[index]
-		share := time.Until(end) / time.Duration(len(p.config.Servers)-i)
-		conn, err := p.dial(ctx, server, time.Now().Add(share))
+		until := time.Now().Add(time.Until(end) / time.Duration(len(p.config.Servers)-i))
+		conn, err := p.dial(ctx, server, until)
 		if err == nil {
 			return &link{conn, index}, nil
+		}
+		if !time.Now().Before(until) {
+			p.passOver(index)
 		}
 		failed = errors.Join(failed, fmt.Errorf("the LDAP server %s: %w", server, err))
 	}

@@ -46,3 +46,14 @@ func TestAServerThatHangsIsPassedOver(t *testing.T) {
 		_ = conn.Close()
 	}
 }
+
+// TestAServerThatHangsInTheHandshakeIsPassedOver: each new connection would wait for it.
+func TestAServerThatHangsInTheHandshakeIsPassedOver(t *testing.T) {
+	for _, secure := range []bool{true, false} {
+		port := hung(t, "127.0.0.1", 0).Addr().(*net.TCPAddr).Port
+		p := newPool(&Config{Servers: []string{"127.0.0.1"}, Port: port, Timeout: 100 * time.Millisecond, Secure: secure, StartTLS: !secure})
+		if _, err := p.connect(t.Context()); err == nil || p.firstServer() != 1 {
+			t.Errorf("TLS from the start %t: %v, and server %d is next", secure, err, p.firstServer())
+		}
+	}
+}
