@@ -113,7 +113,7 @@ func below(prefix string, h http.Handler) http.Handler {
 
 // Serve serves the listener's connections until Close.
 func (s *Server) Serve(l net.Listener) error {
-	err := s.web.Serve(&boundedListener{Listener: l, places: make(chan struct{}, connsMax)})
+	err := s.web.Serve(&boundedListener{Listener: l, places: make(chan struct{}, connsMax), closed: make(chan struct{})})
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}

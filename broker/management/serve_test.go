@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/warrenmq/warren/broker/management/api"
@@ -158,4 +159,25 @@ func TestWhatAClientHasAbandonedIsNotDone(t *testing.T) {
 	if answer.StatusCode != http.StatusServiceUnavailable || w.Editor.Catalog().VHost("v") == nil {
 		t.Errorf("the deletion is answered with %d", answer.StatusCode)
 	}
+}
+
+// TestAStopDoesNotWaitForAPlace: idle clients may hold all of them for minutes.
+func TestAStopDoesNotWaitForAPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, l := newWorld(t), make(pipes)
+		go func() { _ = w.Serve(l) }()
+		for range connsMax {
+			client, server := net.Pipe()
+			l <- server
+			go func() {
+				_, _ = io.WriteString(client, "GET /api/version HTTP/1.1\r\nHost: x\r\n\r\n")
+				_, _ = io.Copy(io.Discard, client)
+			}()
+		}
+		synctest.Wait()
+		began := time.Now()
+		if w.must(w.Close()); time.Since(began) > time.Second {
+			t.Errorf("the stop takes %v", time.Since(began))
+		}
+	})
 }

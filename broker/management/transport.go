@@ -14,11 +14,16 @@ import (
 type boundedListener struct {
 	net.Listener
 	places chan struct{}
+	closed chan struct{}
 }
 
 // Accept implements net.Listener.
 func (l *boundedListener) Accept() (net.Conn, error) {
-	l.places <- struct{}{}
+	select {
+	case l.places <- struct{}{}:
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		<-l.places
@@ -29,6 +34,12 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 		return &slotTLSConn{p, secure}, nil
 	}
 	return p, nil
+}
+
+// Close implements net.Listener. The http.Server calls it once, and waits for Accept before it closes idle connections.
+func (l *boundedListener) Close() error {
+	close(l.closed)
+	return l.Listener.Close()
 }
 
 // slotConn releases its slot in the boundedListener when it is closed.
