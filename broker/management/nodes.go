@@ -113,7 +113,7 @@ func (q *request) overview() (*api.Answer, error) {
 		"exchange_types": exchangeTypes(), "product_version": s.Version, "product_name": s.Product,
 		"cluster_name": q.Catalog.ClusterName(s.Cluster), "cluster_tags": labels(s.ClusterTags), "node_tags": labels(s.NodeTags), "node": s.Node,
 		"disable_stats": q.Asked("disable_stats"), "default_queue_type": s.DefaultQueueType,
-		"is_op_policy_updating_enabled": true, "enable_queue_totals": false, "require_definition_json_extension": false,
+		"is_op_policy_updating_enabled": !s.FixedOperatorPolicies, "enable_queue_totals": false, "require_definition_json_extension": false,
 	})
 	here, bare := q.history.Overview(q.Request), q.Asked("disable_stats")
 	o["object_totals"] = api.Whole(here.Totals)

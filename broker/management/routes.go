@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -147,7 +148,7 @@ func (q *request) openAPI() (*api.Answer, error) {
 			"title": "Warren management API", "version": q.Version,
 			"description": "Compatible with the management API of RabbitMQ. Names in paths are percent-encoded: the vhost / is %2F.",
 		},
-		"servers":    []api.Object{{"url": "/"}},
+		"servers":    []api.Object{{"url": cmp.Or(q.prefix, "/")}},
 		"components": api.Object{"securitySchemes": api.Object{"basic": api.Object{"type": "http", "scheme": "basic"}}},
 		"paths":      q.router.Describe("/api"),
 	})

@@ -17,6 +17,8 @@ func TestRulesOfTheOperator(t *testing.T) {
 	if r := w.as("", "GET", "/auth", ""); r.status != 200 || r.body != `{"oauth_enabled":false}` {
 		t.Errorf("how to log in: %d %s", r.status, r.body)
 	}
+	updating := func() any { return at(w.get("/overview"), "is_op_policy_updating_enabled") }
+	before := updating()
 	w.Rules = Rules{
 		BodyMax: 100, PrivateReference: true, FixedOperatorPolicies: true, FixedReplicas: true,
 		Headers: map[string]string{"Strict-Transport-Security": "max-age=1", "Content-Security-Policy": "default-src 'none'"},
@@ -39,6 +41,9 @@ func TestRulesOfTheOperator(t *testing.T) {
 	w.do(405, "PUT", policy, `{"pattern":"","definition":{"max-length":2}}`)
 	w.do(405, "DELETE", policy, "")
 	w.do(200, "GET", policy, "")
+	if before != true || updating() != false {
+		t.Errorf("the overview says that operator policies may be changed: %v, and then %v", before, updating())
+	}
 	if r := w.as("guest", "PUT", "/queues/%2F/q", `{"arguments":{"x":"`+strings.Repeat("x", 100)+`"}}`); r.status < 400 || r.status > 499 {
 		t.Errorf("a body that is too large: %d", r.status)
 	}

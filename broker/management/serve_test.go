@@ -181,3 +181,14 @@ func TestAStopDoesNotWaitForAPlace(t *testing.T) {
 		}
 	})
 }
+
+// TestTheDescriptionHasThePathPrefix, or generated clients would ask for paths that do not exist.
+func TestTheDescriptionHasThePathPrefix(t *testing.T) {
+	w := newWorld(t)
+	for prefix, want := range map[string]string{"": "/", "/mq": "/mq"} {
+		w.prefix = prefix
+		if got := at(w.get("/openapi.json"), "servers", 0, "url"); got != want {
+			t.Errorf("the server is %v, want %s", got, want)
+		}
+	}
+}
