@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/warrenmq/warren/broker/client"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
@@ -165,4 +166,19 @@ func TestAThawedLeaderDoesNotShowItsOldLength(t *testing.T) {
 			t.Errorf("%v messages", got)
 		}
 	})
+}
+
+// TestASilentNodeKeepsNoConnectionOfAUserOpenElsewhere, though the request fails.
+func TestASilentNodeKeepsNoConnectionOfAUserOpenElsewhere(t *testing.T) {
+	a, b := threeNodes(t)
+	a.Nodes.Nodes = func() []cluster.Node {
+		return []cluster.Node{{ID: 3, Name: "0", Alive: true}, {ID: 1, Name: "a", Alive: true}, {ID: 2, Name: "b", Alive: true}}
+	}
+	open := []*client.Conn{a.client("guest", "/"), b.client("guest", "/")}
+	a.do(503, "DELETE", "/connections/username/guest", "")
+	for _, c := range open {
+		if _, err := c.Next(); err == nil || !strings.Contains(err.Error(), "Closed via management plugin") {
+			t.Fatalf("the client hears %v", err)
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"crypto/tls"
 	"slices"
 	"strconv"
@@ -155,14 +156,13 @@ func (q *request) closeConnection(p objectRef) (*api.Answer, error) {
 	return api.Done(q.closeOnNode(p.node, sessionsAsked{Name: p.Name}))
 }
 
+// closeConnections goes on after a node that does not answer, and then fails.
 func (q *request) closeConnections() (*api.Answer, error) {
-	asked := q.conditions()
+	var failed error
 	for _, node := range append(q.Others(), q.Nodes.Self) {
-		if err := q.closeOnNode(node, asked); err != nil {
-			return nil, err
-		}
+		failed = cmp.Or(q.closeOnNode(node, q.conditions()), failed)
 	}
-	return api.Done(nil)
+	return api.Done(failed)
 }
 
 func (q *request) listConnectionSessions(objectRef) (*api.Answer, error) { return api.OK([]any{}) }
