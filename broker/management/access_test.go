@@ -3,6 +3,7 @@ package management
 import (
 	"encoding/json"
 	"fmt"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -258,6 +259,24 @@ func TestAnEmptyNameIsNoConnection(t *testing.T) {
 	} {
 		if r := w.as(asked[0], asked[1], asked[2], ""); r.status != 404 {
 			t.Errorf("%s: %d %.200s", asked, r.status, r.body)
+		}
+	}
+}
+
+// TestAHeaderChoosesTheVHostOfConnections, as of other lists, unless the path does.
+func TestAHeaderChoosesTheVHostOfConnections(t *testing.T) {
+	w := crowd(t)
+	w.permit("guest", "theirs")
+	w.client("guest", "theirs")
+	w.client("guest", "/")
+	for path, want := range map[string]string{
+		"/connections": "theirs", "/channels": "theirs", "/connections/username/guest": "theirs", "/vhosts/%2F/connections": "/",
+	} {
+		r, out := w.httpRequest(path+"?columns=vhost"), httptest.NewRecorder()
+		r.SetBasicAuth("guest", "guest")
+		r.Header.Set("X-Vhost", "theirs")
+		if w.ServeHTTP(out, r); out.Body.String() != `[{"vhost":"`+want+`"}]` {
+			t.Errorf("%s: %s", path, out.Body)
 		}
 	}
 }

@@ -149,6 +149,16 @@ func (q *request) conditions() sessionsAsked {
 	return asked
 }
 
+// list answers with the connections, or their channels, that the request selects. The header X-Vhost stands in for a vhost in the path.
+func (q *request) list(channels bool) (*api.Answer, error) {
+	asked := q.conditions()
+	if vhost := q.HTTP.Header.Get("X-Vhost"); asked.VHost == nil && vhost != "" {
+		asked.VHost = &vhost
+	}
+	asked.Channels = channels
+	return api.OK(q.refList(q.gather(asked)))
+}
+
 // gather returns the matching connections or channels of all nodes, sorted by name.
 func (q *request) gather(asked sessionsAsked) (all []objectRef) {
 	for node, list := range q.askRefs.All(q.Context(), asked) {

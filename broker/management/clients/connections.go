@@ -53,9 +53,7 @@ func (q *request) owns(name string) bool {
 	return len(q.gather(sessionsAsked{Name: name, User: &own})) > 0
 }
 
-func (q *request) listConnections() (*api.Answer, error) {
-	return api.OK(q.refList(q.gather(q.conditions())))
-}
+func (q *request) listConnections() (*api.Answer, error) { return q.list(false) }
 
 func (q *request) getConnection(p objectRef) (*api.Answer, error) {
 	return api.OK(q.refObjects([]objectRef{p})[0])
@@ -167,11 +165,7 @@ func (q *request) closeConnections() (*api.Answer, error) {
 
 func (q *request) listConnectionSessions(objectRef) (*api.Answer, error) { return api.OK([]any{}) }
 
-func (q *request) listChannels() (*api.Answer, error) {
-	asked := q.conditions()
-	asked.Channels = true
-	return api.OK(q.refList(q.gather(asked)))
-}
+func (q *request) listChannels() (*api.Answer, error) { return q.list(true) }
 
 func (q *request) listConnectionChannels(p objectRef) (*api.Answer, error) {
 	return api.OK(q.refList(q.gather(sessionsAsked{Name: p.Name, Channels: true})))
