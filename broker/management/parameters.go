@@ -125,7 +125,7 @@ func (q *request) deleteParameter() (*api.Answer, error) {
 		if v := q.Catalog.VHost(vhost); v == nil || name != limitsName || !v.ListsLimits() {
 			return nil, api.ErrNotFound
 		}
-		return api.Removed(true, q.Editor.ReplaceVHostLimits(q.Context(), vhost, api.Object{}))
+		return api.Removed(true, q.Editor.DeleteVHostLimits(q.Context(), vhost))
 	}
 	return api.Removed(q.Editor.DeleteParameter(q.Context(), vhost, component, name))
 }

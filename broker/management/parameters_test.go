@@ -25,3 +25,14 @@ func TestNoParameterOfAMoveImportOrExportIsIgnored(t *testing.T) {
 		}
 	}
 }
+
+// TestEmptyLimitsAreAParameter until it is deleted.
+func TestEmptyLimitsAreAParameter(t *testing.T) {
+	w := newWorld(t)
+	const path = "/parameters/vhost-limits/%2F/limits"
+	w.do(201, "PUT", path, `{"value":{"max-queues":1}}`)
+	w.do(204, "PUT", path, `{"value":{}}`)
+	w.do(200, "GET", path, "")
+	w.do(204, "DELETE", path, "")
+	w.do(404, "DELETE", path, "")
+}

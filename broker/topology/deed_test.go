@@ -92,8 +92,11 @@ func TestNoEventHidesAnother(t *testing.T) {
 	tells(w.SetUserLimit(ctx, "imported", "max-channels", json.Number("2")), "user.limits.set")
 
 	tells(w.SetVHostLimit(ctx, "/", "max-queues", json.Number("1")), "parameter.set vhost.limits.set")
-	tells(w.ReplaceVHostLimits(ctx, "/", map[string]any{}), "parameter.cleared vhost.limits.cleared")
+	tells(w.DeleteVHostLimits(ctx, "/"), "parameter.cleared vhost.limits.cleared")
+	tells(w.ReplaceVHostLimits(ctx, "/", map[string]any{}), "parameter.set vhost.limits.set")
 	tells(w.SetVHostLimit(ctx, "/", "max-queues", json.Number("1")), "parameter.set vhost.limits.set")
 	tells(w.ClearVHostLimit(ctx, "/", "max-queues"), "parameter.set vhost.limits.set") // the parameter stays, empty
-	tells(w.ReplaceVHostLimits(ctx, "/", map[string]any{}), "parameter.cleared vhost.limits.cleared")
+	tells(w.DeleteVHostLimits(ctx, "/"), "parameter.cleared vhost.limits.cleared")
+	tells(w.SetVHostLimit(ctx, "/", "max-queues", json.Number("1")), "parameter.set vhost.limits.set")
+	tells(w.ReplaceVHostLimits(ctx, "/", map[string]any{}), "parameter.set vhost.limits.set")
 }

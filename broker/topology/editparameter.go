@@ -59,7 +59,12 @@ func (e *Editor) ClearVHostLimit(ctx context.Context, vhost, limit string) error
 // ListsLimits reports whether the vhost has the parameter for limits. RabbitMQ leaves it empty when the last limit is removed.
 func (r *VHostRecord) ListsLimits() bool { return len(r.Limits) > 0 || r.HadLimits }
 
-// ReplaceVHostLimits sets all limits of a vhost; value is decoded JSON.
+// DeleteVHostLimits removes the parameter for limits.
+func (e *Editor) DeleteVHostLimits(ctx context.Context, vhost string) error {
+	return e.changeVHost(ctx, vhost, func(r *VHostRecord) { r.Limits, r.HadLimits = nil, false })
+}
+
+// ReplaceVHostLimits sets all limits of a vhost; value is decoded JSON. Without any, the parameter is there and empty.
 func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any) error {
 	return e.replaceVHostLimits(ctx, vhost, value, func(string) bool { return false })
 }
@@ -92,7 +97,7 @@ func (e *Editor) replaceVHostLimits(ctx context.Context, vhost string, value any
 				all[name] = n
 			}
 		}
-		r.Limits, r.HadLimits = all, false
+		r.Limits, r.HadLimits = all, len(all) == 0 && e.finalised()
 	})
 }
 

@@ -132,7 +132,7 @@ func vhostEvents(t *transition, names []string, value []byte) []Event {
 		return one("vhost.updated", shown...)
 	case before.ListsLimits() && !r.ListsLimits():
 		return limitsCleared(name)
-	case maps.Equal(before.Limits, r.Limits):
+	case before.ListsLimits() == r.ListsLimits() && maps.Equal(before.Limits, r.Limits):
 		return nil
 	}
 	return []Event{
