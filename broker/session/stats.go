@@ -69,6 +69,7 @@ func (t *traffic) writeAll(parts net.Buffers) error {
 // tally holds the channel statistics that other goroutines may read. Each half adds its counts at the end of a round.
 type tally struct {
 	stats.Shared
+	id                     uint64 // see ChannelInfo.ID
 	confirm, transactional atomic.Bool
 	prefetch, global       atomic.Uint32
 	numbered, answered     atomic.Uint64 // messages that need a confirm, and those answered
@@ -79,11 +80,10 @@ type tally struct {
 
 // openTally registers the tally of a new channel.
 func (s *Session) openTally(number uint16) *tally {
-	t := &tally{}
+	t := &tally{id: s.env.Registry.Board.Churn.ChannelsCreated.Add(1)}
 	s.mu.Lock()
 	s.tallies[number] = t
 	s.mu.Unlock()
-	s.env.Registry.Board.Churn.ChannelsCreated.Add(1)
 	return t
 }
 
@@ -290,7 +290,7 @@ type Traffic struct {
 
 // ChannelCounts is what a channel has counted.
 type ChannelCounts struct {
-	Number uint16
+	ID     uint64
 	Counts stats.Counts
 }
 
@@ -299,9 +299,9 @@ func (s *Session) Traffic() Traffic {
 	all := Traffic{ID: s.id, VHost: s.entered, OctetsIn: s.conn.in.Load(), OctetsOut: s.conn.out.Load()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for number, t := range s.tallies {
+	for _, t := range s.tallies {
 		if counts := t.Load(); counts != (stats.Counts{}) {
-			all.Channels = append(all.Channels, ChannelCounts{number, counts})
+			all.Channels = append(all.Channels, ChannelCounts{t.id, counts})
 		}
 	}
 	return all
@@ -315,6 +315,7 @@ func (s *Session) VHost() string { return s.entered }
 
 // ChannelInfo describes a channel.
 type ChannelInfo struct {
+	ID                     uint64 // unique on this node, whereas clients reuse numbers
 	Number                 uint16
 	Confirm, Transactional bool
 	Prefetch, Global       uint32
@@ -352,7 +353,7 @@ func (s *Session) Channel(number uint16) (info ChannelInfo, open bool) {
 func (t *tally) describe(number uint16) ChannelInfo {
 	answered := t.answered.Load() // first, so that it does not exceed numbered
 	return ChannelInfo{
-		Number: number, Confirm: t.confirm.Load(), Transactional: t.transactional.Load(), Prefetch: t.prefetch.Load(),
+		ID: t.id, Number: number, Confirm: t.confirm.Load(), Transactional: t.transactional.Load(), Prefetch: t.prefetch.Load(),
 		Global: t.global.Load(), Unconfirmed: max(int64(t.numbered.Load()-answered), 0), Unacked: t.unacked.Load(),
 		Consumers: t.consumers.Load(), UncommittedAcks: t.uncommitted.Load(), Uncommitted: t.pending.Load(), Counts: t.Load(),
 	}

@@ -186,7 +186,7 @@ func (s *API) channelObject(of session.Info, ch *session.ChannelInfo, a history.
 	if ch.Global > 0 {
 		o["global_prefetch_count"] = ch.Global
 	}
-	s.history.AddChannel(o, of.ID, ch, a)
+	s.history.AddChannel(o, ch, a)
 	return o
 }
 

@@ -33,7 +33,7 @@ type Sampler struct {
 	exchanges   *stats.Table[[2]string]
 	queues      *stats.Table[uint64] // lengths, then counts
 	connections *stats.Table[uint64]
-	channels    *stats.Table[channelKey]
+	channels    *stats.Table[uint64]
 	node        *stats.Table[string]
 
 	vhostLengths *stats.Table[string]
@@ -44,12 +44,6 @@ type Sampler struct {
 	askShare     *cluster.Question[shareAsked, Share]
 	askVHosts    *cluster.Question[namesAsked, []api.Object]
 	askExchanges *cluster.Question[namesAsked, []api.Object]
-}
-
-// channelKey identifies a channel.
-type channelKey struct {
-	session uint64
-	number  uint16
 }
 
 // Indexes of the queue lengths in a sample.
@@ -80,7 +74,7 @@ func New(self *cluster.Self, before func(context.Context)) *Sampler {
 		self: self, before: before, total: stats.NewTable[string](true), vhostCounts: stats.NewCounterTable[string](true),
 		vhostLengths: stats.NewTable[string](true), exchanges: stats.NewCounterTable[[2]string](false),
 		queues: stats.NewTable[uint64](false), connections: stats.NewTable[uint64](false),
-		channels: stats.NewTable[channelKey](false), node: stats.NewTable[string](true),
+		channels: stats.NewTable[uint64](false), node: stats.NewTable[string](true),
 		confirms: stats.NewTable[string](true),
 	}
 	s.askShare = cluster.NewQuestion(self, "overview", 0, s.shareHere)
@@ -284,10 +278,10 @@ func (s *Sampler) sampleConnections(now int64, traffic []session.Traffic) {
 			record(t.ID, append(values, int64(t.OctetsIn), int64(t.OctetsOut)))
 		}
 	})
-	s.channels.Sample(now, func(record func(channelKey, []int64)) {
+	s.channels.Sample(now, func(record func(uint64, []int64)) {
 		for _, t := range traffic {
 			for i := range t.Channels {
-				record(channelKey{t.ID, t.Channels[i].Number}, counted(values, &t.Channels[i].Counts))
+				record(t.Channels[i].ID, counted(values, &t.Channels[i].Counts))
 			}
 		}
 	})

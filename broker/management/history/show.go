@@ -28,8 +28,8 @@ func (s *Sampler) AddConnection(o api.Object, i *session.Info, a Ages) {
 }
 
 // AddChannel adds the message statistics of a channel.
-func (s *Sampler) AddChannel(o api.Object, session uint64, ch *session.ChannelInfo, a Ages) {
-	v := s.channels.View(channelKey{session, ch.Number})
+func (s *Sampler) AddChannel(o api.Object, ch *session.ChannelInfo, a Ages) {
+	v := s.channels.View(ch.ID)
 	s.addIdleSince(o, v.IdleSince())
 	if ch.Counts != (stats.Counts{}) {
 		o[messageStatsField] = messageStats(ch.Counts, v, a)
