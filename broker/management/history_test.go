@@ -3,6 +3,7 @@ package management
 import (
 	"testing"
 
+	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/stats"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -32,5 +33,28 @@ func TestAChannelHasNoHistoryOfAnotherWithItsNumber(t *testing.T) {
 	details := at(w.get("/channels?msg_rates_age=5&msg_rates_incr=5"), 0, "message_stats", "publish_details")
 	if at(details, "rate") != 0.0 || at(details, "samples", 0, "sample") != 1.0 || at(details, "samples", 1, "sample") != 0.0 {
 		t.Errorf("the new channel has %v", details)
+	}
+}
+
+// TestWhatAQueueCountedEarlierIsNoRate: its counts outlast a restart and a change of leader, but its samples do not.
+func TestWhatAQueueCountedEarlierIsNoRate(t *testing.T) {
+	w := newWorld(t)
+	c, led := w.client("guest", "/"), w.Groups
+	w.do(201, "PUT", "/queues/%2F/old", "")
+	w.do(201, "PUT", "/queues/%2F/unused", "")
+	w.send(c, "old", 10, nil)
+	w.Groups = func() []*group.Group { return nil }
+	w.round()
+	w.Groups = led
+	w.do(201, "PUT", "/queues/%2F/new", "")
+	w.send(c, "new", 10, nil)
+	w.round()
+	w.send(c, "unused", 10, nil)
+	w.round()
+	for name, want := range map[string]float64{"old": 0, "new": 1, "unused": 1} {
+		q := w.get("/queues/%2F/" + name + "?msg_rates_age=10&msg_rates_incr=5")
+		if got := at(q, "message_stats", "publish_details", "avg_rate"); got != want {
+			t.Errorf("%s got %v messages a second, want %v", name, got, want)
+		}
 	}
 }

@@ -127,6 +127,15 @@ func (t *Table[K]) trim(s *series, now int64, keep int) {
 	}
 }
 
+// Cut records that an object is older than its samples, so that its earlier values are not taken for 0.
+func (t *Table[K]) Cut(key K) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s := t.series[key]; s != nil {
+		s.cut = true
+	}
+}
+
 // View is a snapshot of the history of one object.
 type View struct {
 	older packedRows

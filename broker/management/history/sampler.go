@@ -26,6 +26,8 @@ type Sampler struct {
 	before func(context.Context)
 	open   openFiles
 	held   [lengths]int64    // of all queues, in the last round that all groups answered. owner: Sample
+	led    map[uint64]bool   // the groups that were led here in that round. owner: Sample
+	known  int64             // the revision of the metadata in that round, or at the start. owner: Sample
 	seen   []session.Traffic // scratch, so that idle connections make no garbage. owner: Sample
 
 	total       *stats.Table[string] // of the node: counts, lengths, churn
@@ -75,7 +77,7 @@ func New(self *cluster.Self, before func(context.Context)) *Sampler {
 		vhostLengths: stats.NewTable[string](true), exchanges: stats.NewCounterTable[[2]string](false),
 		queues: stats.NewTable[uint64](false), connections: stats.NewTable[uint64](false),
 		channels: stats.NewTable[uint64](false), node: stats.NewTable[string](true),
-		confirms: stats.NewTable[string](true),
+		confirms: stats.NewTable[string](true), known: self.Editor.Catalog().Revision,
 	}
 	s.askShare = cluster.NewQuestion(self, "overview", 0, s.shareHere)
 	s.askVHosts = cluster.NewQuestion(self, "vhosts", 0, s.vhostsHere)
@@ -113,9 +115,15 @@ func (s *Sampler) Sample(ctx context.Context) {
 	if s.declared.note(revision, now) {
 		s.declared.prune(s.self.AllQueues())
 	}
+	led := map[uint64]bool{}
+	for _, g := range s.self.Groups() {
+		led[g.ID] = true
+	}
 	if all, whole := s.queueNumbers(ctx); whole {
 		s.held = [lengths]int64{}
 		byVHost := s.sampleQueues(now, all)
+		s.noteTakenOver(all)
+		s.led, s.known = led, revision
 		s.vhostLengths.Sample(now, func(record func(string, []int64)) {
 			for name, l := range byVHost {
 				record(name, l[:])
@@ -258,6 +266,17 @@ func (s *Sampler) sampleQueues(now int64, parts [][]queueNumber) map[string]*[le
 		}
 	})
 	return byVHost
+}
+
+// noteTakenOver marks the queues that have counted before a restart or under another leader. Their first sample is no rise from 0.
+func (s *Sampler) noteTakenOver(parts [][]queueNumber) {
+	for _, part := range parts {
+		for i := range part {
+			if q := part[i].of; !s.led[q.Group] && q.Revision <= s.known {
+				s.queues.Cut(q.ID)
+			}
+		}
+	}
 }
 
 func (n *queueNumber) addLengths(byVHost map[string]*[lengths]int64) {
