@@ -67,3 +67,16 @@ func BenchmarkCounting(b *testing.B) {
 		})
 	}
 }
+
+// TestUnsentDeliveriesAreSubtractedInTheHourOfTheirReturn: a closed hour does not change, and the sum is right.
+func TestUnsentDeliveriesAreSubtractedInTheHourOfTheirReturn(t *testing.T) {
+	w, reader := newBench(), Account{"/", "reader"}
+	w.commands(t, &Meter{On: true}, &Identify{reader}, declare(1, nil), &Attach{Queue: 1, Consumer: 1, Window: 1 << 30})
+	w.apply(t, w.batch(SessionKey{1, 2}, burstOf(3, false, 1)))
+	w.entry.Time = HourMs
+	w.commands(t, &Detach{Consumer: 1}, &Return{Consumer: 1, From: 2, To: Everything, Cause: CauseUndelivered})
+	hours, _ := w.set.Usage()
+	if len(hours) != 2 || total(hours[:1])[reader].Delivered != 3 || total(hours[1:])[reader].Delivered != -2 {
+		t.Errorf("%+v", hours)
+	}
+}
