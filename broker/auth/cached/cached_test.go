@@ -3,6 +3,7 @@ package cached
 import (
 	"context"
 	"errors"
+	"net"
 	"testing"
 	"time"
 
@@ -61,5 +62,29 @@ func TestALoginIsNoAnswerAboutAVHost(t *testing.T) {
 	}
 	if err := account.Check(t.Context(), auth.Question{VHost: ""}); !errors.Is(err, auth.ErrRefused) {
 		t.Errorf("the answer is %v", err)
+	}
+}
+
+// TestAFailureIsNotRememberedAsARefusalIs: the back end may be there again at once.
+func TestAFailureIsNotRememberedAsARefusalIs(t *testing.T) {
+	for answer, want := range map[error]int{auth.ErrRefused: 1, context.DeadlineExceeded: 2} {
+		b, asked := New(nil, time.Hour, true), 0
+		for range 2 {
+			_, _ = b.get(question{}, func() (*auth.Account, error) { asked++; return nil, answer })
+		}
+		if asked != want {
+			t.Errorf("%v: it was asked %d times", answer, asked)
+		}
+	}
+}
+
+// TestAnswersAreSharedByPortsButNotByHosts: a service may decide by the client's address.
+func TestAnswersAreSharedByPortsButNotByHosts(t *testing.T) {
+	from := func(host byte, port int) *auth.Credentials {
+		return &auth.Credentials{User: "bob", Peer: &net.TCPAddr{IP: net.IPv4(192, 0, 2, host), Port: port}}
+	}
+	b := New(nil, time.Hour, false)
+	if one := b.digest(from(1, 1)); one != b.digest(from(1, 2)) || one == b.digest(from(2, 1)) {
+		t.Error("the key does not depend on the host alone")
 	}
 }

@@ -78,3 +78,25 @@ func TestAnAnswerThatQuotesTheRequestIsNotShown(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestWhoIsNotToldOrAsked: another host gets no password, the service no empty one, and the client a reason only if that is wanted.
+func TestWhoIsNotToldOrAsked(t *testing.T) {
+	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("another host is asked") }))
+	defer other.Close()
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("username") == "moved" {
+			http.Redirect(w, r, other.URL, http.StatusTemporaryRedirect)
+		}
+		_, _ = io.WriteString(w, map[string]string{"ann": "allow", "bob": "deny unpaid"}[r.FormValue("username")])
+	}))
+	defer service.Close()
+	for _, disclose := range []bool{false, true} {
+		s := New(Config{User: service.URL, Post: true, Disclose: disclose})
+		for user, password := range map[string]auth.Secret{"moved": "p", "ann": "", "bob": "p"} {
+			_, err := s.Login(t.Context(), &auth.Credentials{User: user, Password: password})
+			if _, told := errors.AsType[*auth.Denied](err); err == nil || told != (disclose && user == "bob") {
+				t.Errorf("%s, with Disclose %t: %v", user, disclose, err)
+			}
+		}
+	}
+}

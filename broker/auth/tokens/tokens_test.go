@@ -284,3 +284,56 @@ func TestAnExpiredTokenAllowsNothing(t *testing.T) {
 		}
 	})
 }
+
+// answering is an issuer without a socket. It gives the same answer to every request.
+type answering struct {
+	body  string
+	asked int
+}
+
+func (a *answering) RoundTrip(*http.Request) (*http.Response, error) {
+	a.asked++
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(a.body))}, nil
+}
+
+func (a *answering) issuer(t *testing.T) *Issuer {
+	i, err := NewIssuer(IssuerConfig{Keys: "https://issuer.invalid", Introspection: "https://issuer.invalid", IntrospectionID: "warren", Transport: a}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return i
+}
+
+// TestWhenKeysAreFetchedAgain: once they are old, so that a withdrawn one ends; for unknown keys, no more than once a second.
+func TestWhenKeysAreFetchedAgain(t *testing.T) {
+	s := newSigner(t)
+	synctest.Test(t, func(t *testing.T) {
+		s.t = t
+		a := &answering{body: s.set("old", "")}
+		i := a.issuer(t)
+		first := s.login(i, "old")
+		a.body = s.set("new", "")
+		time.Sleep(keysTime + time.Second)
+		if later := s.login(i, "old"); first != nil || !errors.Is(later, auth.ErrRefused) {
+			t.Errorf("at first %v, later %v", first, later)
+		}
+		began, before := time.Now(), a.asked
+		for range 5 {
+			_ = s.login(i, "unknown")
+		}
+		if asked := a.asked - before; time.Duration(asked)*fetchInterval > time.Since(began) {
+			t.Errorf("%d requests in %v", asked, time.Since(began))
+		}
+	})
+}
+
+// TestAnInactiveTokenIsRefused, whatever else the issuer says of it.
+func TestAnInactiveTokenIsRefused(t *testing.T) {
+	for active, taken := range map[string]bool{"true": true, "false": false, "null": false} {
+		a := &answering{body: `{"active": ` + active + `, "aud": "mq", "exp": 4000000000}`}
+		all := &Tokens{Servers: []*Server{{ID: "mq", Issuer: a.issuer(t)}}}
+		if _, err := all.Login(t.Context(), &auth.Credentials{Password: "opaque"}); (err == nil) != taken {
+			t.Errorf("active is %s: %v", active, err)
+		}
+	}
+}
