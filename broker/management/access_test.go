@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -279,4 +280,56 @@ func TestAHeaderChoosesTheVHostOfConnections(t *testing.T) {
 			t.Errorf("%s: %s", path, out.Body)
 		}
 	}
+}
+
+// TestAConnectionIsShownAndClosedForItsOwner. Who monitors may see it too, but not close it.
+func TestAConnectionIsShownAndClosedForItsOwner(t *testing.T) {
+	w := crowd(t)
+	w.client(api.TagPolicymaker, "mine")
+	name := url.PathEscape(at(w.get("/connections"), 0, "name").(string))
+	for _, path := range []string{"/connections/" + name, "/connections/" + name + "/channels", "/channels/" + name + "%20(1)"} {
+		for tag, status := range map[string]int{api.TagManagement: 401, api.TagMonitoring: 200, api.TagPolicymaker: 200} {
+			if r := w.as(tag, "GET", path, ""); r.status != status {
+				t.Errorf("%s for %s: %d", path, tag, r.status)
+			}
+		}
+	}
+	for _, tag := range []string{api.TagManagement, api.TagMonitoring, api.TagPolicymaker} {
+		if r := w.as(tag, "DELETE", "/connections/"+name, ""); (r.status == 204) != (tag == api.TagPolicymaker) {
+			t.Errorf("%s closes it: %d", tag, r.status)
+		}
+	}
+}
+
+// TestAHeaderOpensNoVHostOfOthers, and the overview shows a tenant nothing of the node.
+func TestAHeaderOpensNoVHostOfOthers(t *testing.T) {
+	w := crowd(t)
+	for vhost, status := range map[string]int{"mine": 200, "theirs": 404} {
+		r, out := w.httpRequest("/exchanges"), httptest.NewRecorder()
+		r.SetBasicAuth(api.TagManagement, api.TagManagement)
+		r.Header.Set("X-Vhost", vhost)
+		if w.ServeHTTP(out, r); out.Code != status {
+			t.Errorf("%s: %d", vhost, out.Code)
+		}
+	}
+	if body := w.as(api.TagManagement, "GET", "/overview", "").body; strings.Contains(body, "listeners") {
+		t.Error(body)
+	}
+}
+
+// TestOnlyMakingAVHostGivesPermissionsInIt, not changing it.
+func TestOnlyMakingAVHostGivesPermissionsInIt(t *testing.T) {
+	w := crowd(t)
+	w.do(200, "GET", "/aliveness-test/theirs", "")
+	w.do(204, "DELETE", "/permissions/theirs/guest", "")
+	w.do(204, "PUT", "/vhosts/theirs", `{"description":"changed"}`)
+	w.do(401, "GET", "/aliveness-test/theirs", "")
+}
+
+// TestTheFormTakesNoPasswordWithoutBasicAuthentication, or it would still tell which are right.
+func TestTheFormTakesNoPasswordWithoutBasicAuthentication(t *testing.T) {
+	w := newWorld(t)
+	w.do(200, "POST", "/login", "username=guest&password=guest")
+	w.Authority.WithoutBasic = true
+	w.do(401, "POST", "/login", "username=guest&password=guest")
 }
