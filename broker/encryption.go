@@ -166,17 +166,28 @@ func (b *Broker) forgetVHostKeys(v *topology.VHost) {
 		b.config.Logger.Info().Str("vhost", vhost).Str("key", by).Msg("the master key of the deleted vhost stays: it came with a backup, whose broker may still need it")
 		return
 	}
-	b.sessions.Go(func() {
-		for said := false; b.running.Err() == nil; said = true {
-			err := service.Delete(b.running, by)
-			if err == nil {
-				return
-			}
-			if !said {
-				b.config.Logger.Error().Err(err).Str("vhost", vhost).Str("key", by).Msg("the master key of a deleted vhost is still there; that is tried again")
-			}
-			b.await(time.After(rewrapPause))
+	b.sessions.Go(func() { b.deleteMasterKey(service, vhost, by) })
+}
+
+// lastDeleteTime is how long a stop waits for the key service to delete a key.
+const lastDeleteTime = 3 * time.Second
+
+// deleteMasterKey asks until the key is deleted, and a last time when the broker stops: no later start knows of the key.
+func (b *Broker) deleteMasterKey(service sealing.Service, vhost, by string) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(b.running))
+	defer cancel()
+	defer context.AfterFunc(b.running, func() { time.AfterFunc(lastDeleteTime, cancel) })()
+	log := b.config.Logger.With().Str("vhost", vhost).Str("key", by).Logger()
+	for said := false; ; said = true {
+		switch err := service.Delete(ctx, by); {
+		case err == nil:
+			return
+		case b.running.Err() != nil:
+			log.Error().Err(err).Msg("the broker stops, and the master key of a deleted vhost may still be there: delete it in the key service")
+			return
+		case !said:
+			log.Error().Err(err).Msg("the master key of a deleted vhost is still there; that is tried again")
 		}
-		b.config.Logger.Error().Str("vhost", vhost).Str("key", by).Msg("the broker stops, and the master key of a deleted vhost may still be there: delete it in the key service")
-	})
+		b.await(time.After(rewrapPause))
+	}
 }

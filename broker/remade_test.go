@@ -129,6 +129,5 @@ func TestADepositIntoAVHostThatIsDeletedMeanwhile(t *testing.T) {
 		if _, err := b.Deposit(t.Context(), list); err == nil {
 			t.Errorf("it was deposited, sealed by %v", list[1].Sealer)
 		}
-		synctest.Wait() // until the master key is deleted
 	})
 }
