@@ -150,11 +150,12 @@ func (b *builder) share(config queue.Config) *queue.Config {
 	return b.next.shared
 }
 
+// setPolicy gives an exchange its policy. The default exchange takes no alternate from it, as in RabbitMQ.
 func (x *Exchange) setPolicy(p *Policy) {
 	x.Policy, x.Alternate = p, ""
 	if value, ok := x.Table.Get(argAlternate); ok {
 		x.Alternate, _ = value.(string)
-	} else if name, ok := x.Policy.text(argAlternate); ok && !x.coversAllVHosts() {
+	} else if name, ok := x.Policy.text(argAlternate); ok && x.Name != "" && !x.coversAllVHosts() {
 		x.Alternate = name
 	}
 }

@@ -301,6 +301,23 @@ func TestPolicyGivesAnAlternateExchange(t *testing.T) {
 	clear()
 }
 
+// A policy for all exchanges matches the default one too, which has no alternate all the same.
+func TestTheDefaultExchangeHasNoAlternate(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	vhost, inPath := m.vhost()
+	c := m.enter(vhost)
+	unrouted := c.boundQueue("amq.fanout", "")
+	dying := c.queue(amqp.Table{"x-max-length": int32(0), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "missing"})
+	m.must(created, put, "/policies/"+inPath+"/all", object{"pattern": ".*", "definition": object{"alternate-exchange": "amq.fanout"}})
+	returns := c.NotifyReturn(make(chan amqp.Return, 1))
+	c.publish("", dying, "dead letter")
+	c.must(c.Publish("", "missing", true, false, amqp.Publishing{Body: []byte("mandatory")}), "basic.publish")
+	equal(t, "returned", string(c.nextReturn(returns).Body), "mandatory")
+	c.publish("amq.direct", "missing", "of another exchange")
+	equal(t, "by the policy", string(c.get(unrouted).Body), "of another exchange")
+}
+
 func TestPolicySetsTheConsumerTimeout(t *testing.T) {
 	t.Parallel()
 	connect(t).since4()
