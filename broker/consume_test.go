@@ -355,3 +355,21 @@ func TestAnAnswerMeansThatEarlierAcksCount(t *testing.T) {
 	release()
 	high.wantDelivery(1, "second", 2, false)
 }
+
+// TestACancelOkOfAClientEndsItsConsumer without an answer. Some clients send it when the broker has cancelled the consumer.
+func TestACancelOkOfAClientEndsItsConsumer(t *testing.T) {
+	c := connect(t, start(t))
+	c.channel(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q"})
+	tag := c.consume(1, protocol.BasicConsume{Queue: "q"})
+	c.send(1, &protocol.BasicCancelOk{ConsumerTag: tag})
+	if _, consumers := c.count(1, "q"); consumers != 0 {
+		t.Errorf("the queue has %d consumers", consumers)
+	}
+	c.consume(1, protocol.BasicConsume{Queue: "q", ConsumerTag: tag})
+	c.channel(2)
+	c.send(2, &protocol.QueueDelete{Queue: "q", NoWait: true})
+	expect[*protocol.BasicCancel](c, 1)
+	c.send(1, &protocol.BasicCancelOk{ConsumerTag: tag})
+	c.queue(1, protocol.QueueDeclare{Queue: "other"})
+}

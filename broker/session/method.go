@@ -79,6 +79,8 @@ func (r *reader) coldMethod(c *channel, m protocol.Method) {
 		r.basicConsume(c, m)
 	case *protocol.BasicCancel:
 		r.basicCancel(c, m)
+	case *protocol.BasicCancelOk: // RabbitMQ 4.3 takes it as the client's consent to a cancellation
+		r.basicCancel(c, &protocol.BasicCancel{ConsumerTag: m.ConsumerTag, NoWait: true})
 	case *protocol.BasicGet:
 		r.basicGet(c, m)
 	case *protocol.BasicRecover:
