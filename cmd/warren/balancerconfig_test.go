@@ -134,7 +134,8 @@ func TestABalancerConfigIsKeptCurrent(t *testing.T) {
 	c := showCluster(t, nodeA, nodeB)
 	dir := t.TempDir()
 	file, reloads := filepath.Join(dir, "haproxy.cfg"), filepath.Join(dir, "reloads")
-	launchCommand(t, dir, []string{binary, "lb", "config", "haproxy", "--url", c.URL, "--file", file, "--watch", "--reload", "grep -c 'server n.*:5672$' " + file + " >> " + reloads})
+	reload := "grep -c 'server n.*:5672$' " + file + " | tee -a " + reloads + " | grep -v 1" // it fails for a single node
+	launchCommand(t, dir, []string{binary, "lb", "config", "haproxy", "--url", c.URL, "--file", file, "--watch", "--reload", reload})
 	told := func() string {
 		text, _ := os.ReadFile(reloads) // it is not there before the first time
 		return string(text)
@@ -147,4 +148,8 @@ func TestABalancerConfigIsKeptCurrent(t *testing.T) {
 	eventually(t, "HAProxy is told of three", func() bool { return told() == "2\n3\n" })
 	c.show(nodeA, nodeC)
 	eventually(t, "HAProxy is told of two again", func() bool { return told() == "2\n3\n2\n" })
+	c.show(nodeA)
+	eventually(t, "a reload fails", func() bool { return strings.HasSuffix(told(), "1\n") })
+	c.show(nodeA, nodeC)
+	eventually(t, "the file has what HAProxy was last told", func() bool { return strings.HasSuffix(told(), "1\n2\n") })
 }

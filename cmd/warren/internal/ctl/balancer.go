@@ -141,18 +141,15 @@ func (c *call) keepCurrent(file, text string, known map[string]balance.Node) err
 		now, err := c.balancer(known)
 		switch {
 		case err != nil && !silent:
-			silent = true
 			fmt.Fprintf(c.Stderr, "%s stays as it is: %v\n", file, err)
 		case err == nil && now != text:
 			if err := c.replace(file, now); err != nil {
 				fmt.Fprintln(c.Stderr, err)
-				continue // retry at the next tick
+				now = "" // the file may be written: replace it at the next tick, whatever the cluster is then
 			}
 			text = now
-			fallthrough
-		case err == nil:
-			silent = false
 		}
+		silent = err != nil
 	}
 	return nil
 }

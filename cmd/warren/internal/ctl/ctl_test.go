@@ -152,6 +152,7 @@ func TestExitCodes(t *testing.T) {
 		{"delete_user nobody", exitOK, ""},
 		{"delete_vhost nowhere", exitData, "Virtual host 'nowhere' does not exist"},
 		{"authenticate_user there wrong", exitData, "failed to authenticate user \"there\"\nuser 'there' - invalid credentials"},
+		{"authenticate_user there:first half", exitUsage, "has a colon"},
 		{"set_policy bad q {}", exitUnavailable, "Validation failed\n\nno"},
 		{"set_policy -p v bad q {}", exitUnavailable, "Validation failed\n\nno"},
 		{"set_policy bad q nonsense", exitUnavailable, "Could not parse JSON document"},

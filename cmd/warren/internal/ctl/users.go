@@ -201,6 +201,9 @@ func authenticate(c *call) (output, error) {
 
 // isValid sends a request with a user's credentials. A valid user without a management tag is rejected too, but with a different reason.
 func (c *call) isValid(user, password string) (bool, error) {
+	if strings.Contains(user, ":") { // the rest would be taken for the password, and another user checked
+		return false, fail(exitUsage, "the name %q has a colon, which a login by HTTP cannot carry: check it with an AMQP client, such as warren send", user)
+	}
 	as := *c.client
 	as.user = url.UserPassword(user, password)
 	err := as.get(api("whoami"), nil)
