@@ -105,3 +105,21 @@ func TestQuorumQueueKnowsNoClassicPriorities(t *testing.T) {
 		amqp.Table{"x-queue-type": "quorum", "x-max-priority": 5})
 	wantRefusal(t, err, amqp.PreconditionFailed, "x-max-priority")
 }
+
+// Of several arguments that differ, the refusal names the first in an order that quorum queues have for themselves.
+func TestWhichArgumentOfAQuorumQueueIsInequivalent(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	c.since4()
+	q := c.quorumQueue(nil)
+	args := amqp.Table{"x-queue-type": "quorum"}
+	for _, name := range []string{ // from the last to the first
+		"x-delayed-retry-max", "x-delayed-retry-min", "x-delayed-retry-type", "x-consumer-timeout", "x-consumer-disconnected-timeout", "x-queue-leader-locator",
+		"x-message-ttl", "x-delivery-limit", "x-quorum-initial-group-size", "x-single-active-consumer", "x-overflow", "x-max-in-memory-bytes",
+		"x-max-in-memory-length", "x-max-length-bytes", "x-max-length", "x-expires", "x-dead-letter-strategy", "x-dead-letter-routing-key", "x-dead-letter-exchange",
+	} {
+		args[name] = "other"
+		_, err := c.channel().QueueDeclare(q, true, false, false, false, args)
+		wantRefusal(t, err, amqp.PreconditionFailed, "inequivalent arg '"+name+"'")
+	}
+}

@@ -10,8 +10,13 @@ import (
 
 // EquivalentArguments compares, for a redeclaration, the arguments that the queue's type supports. where names the queue.
 func EquivalentArguments(queueType, where string, have, want protocol.Table) *protocol.Error {
+	if queueType == "quorum" {
+		if refusal := equivalentOf(quorumOrder, where, have, want); refusal != nil {
+			return refusal
+		}
+	}
 	for _, a := range queueArguments {
-		if !strings.Contains(a.types, queueType[:1]) && a.name != "x-queue-type" {
+		if !strings.Contains(a.types, queueType[:1]) {
 			continue
 		}
 		if refusal := EquivalentArgument(a.name, where, have, want); refusal != nil {
@@ -21,11 +26,23 @@ func EquivalentArguments(queueType, where string, have, want protocol.Table) *pr
 	return nil
 }
 
+// quorumOrder are the arguments that RabbitMQ compares first for a quorum queue. The others follow in the order of queueArguments.
+var quorumOrder = []string{
+	"x-dead-letter-exchange", "x-dead-letter-routing-key", "x-dead-letter-strategy", "x-expires", "x-max-length", "x-max-length-bytes",
+	"x-max-in-memory-length", "x-max-in-memory-bytes", "x-overflow", "x-single-active-consumer", "x-queue-type", "x-quorum-initial-group-size",
+	"x-delivery-limit", "x-message-ttl", "x-queue-leader-locator", "x-consumer-disconnected-timeout",
+}
+
 // EquivalentAcrossTypes compares the arguments that matter when a quorum queue is redeclared as a classic one.
 func EquivalentAcrossTypes(where string, have, want protocol.Table) *protocol.Error {
-	for _, name := range []string{
+	return equivalentOf([]string{
 		"x-dead-letter-exchange", "x-dead-letter-routing-key", "x-expires", "x-max-length", "x-max-length-bytes", "x-single-active-consumer", "x-message-ttl",
-	} {
+	}, where, have, want)
+}
+
+// equivalentOf returns the error for the first of the named arguments that differs.
+func equivalentOf(names []string, where string, have, want protocol.Table) *protocol.Error {
+	for _, name := range names {
 		if refusal := EquivalentArgument(name, where, have, want); refusal != nil {
 			return refusal
 		}
