@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/format"
@@ -18,14 +19,23 @@ import (
 // A single broker has its metadata on its own disk, and groups of one member that know it as node 1. It can become the first node of a
 // cluster: its metadata is copied, and its groups gain members like any others.
 
-// register calls enter. A broker that was single until this start stays so if another node has founded the cluster, even at the last moment.
+// foundingFile has the identity of such a broker until it has joined. Without it, the broker would pass for a node of the first release,
+// which has no witness either.
+const foundingFile = "founding"
+
+// register calls enter. A single broker stays so if another node has founded the cluster, even at the last moment or while it was down.
 func (n *Node) register(ctx context.Context, uuid string) error {
-	alone := !Known(n.Dir)
+	founding := filepath.Join(n.Dir, foundingFile)
+	founder, _ := os.ReadFile(founding) // if it cannot be read, the identity stays
+	alone := !Known(n.Dir) || string(founder) == uuid && !hasWitness(n.Dir)
 	err := n.enter(ctx, uuid)
-	if v := n.registry.View(); err == nil || !alone || len(v.Nodes) == 0 || v.Number(uuid) != 0 {
+	if err == nil {
+		return os.RemoveAll(founding)
+	}
+	if v := n.registry.View(); !alone || len(v.Nodes) == 0 || v.Number(uuid) != 0 {
 		return err
 	}
-	return errors.Join(fmt.Errorf("%s %w", n.Dir, errNotFirst), os.RemoveAll(filepath.Join(n.Dir, IdentityFile)))
+	return errors.Join(fmt.Errorf("%s %w", n.Dir, errNotFirst), os.RemoveAll(filepath.Join(n.Dir, IdentityFile)), os.RemoveAll(founding))
 }
 
 // adopt copies the metadata of a former single broker if the cluster is new, and fails if it is not. It returns the initial format of a new
@@ -96,6 +106,11 @@ func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 		}
 	}
 	n.Logger.Info().Int("pairs", len(missing)).Msg("the metadata was copied to etcd")
+	if !Known(n.Dir) {
+		if err := authority.WriteFile(filepath.Join(n.Dir, foundingFile), []byte(uuid)); err != nil {
+			return err
+		}
+	}
 	return keepIdentity(n.Dir, uuid) // last, so that the broker starts alone after a copy that failed or was killed
 }
 

@@ -1,9 +1,12 @@
 package clustered
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -152,4 +155,33 @@ func TestABrokerStartsAloneUntilItsMetadataAreCopied(t *testing.T) {
 	must(t, err)
 	must(t, n.register(t.Context(), uuid))
 	must(t, alone)
+}
+
+// TestABrokerThatIsOvertakenWhileItIsDownStaysAlone: its start has ended between the copy and the join. A directory that has been in a
+// cluster keeps its identity, even without a witness, as the first release leaves it: its own metadata are outdated.
+func TestABrokerThatIsOvertakenWhileItIsDownStaysAlone(t *testing.T) {
+	for _, hasJoined := range []bool{false, true} {
+		n := starting(t, startEtcd(t), "full", meta.KV{Key: "a", Value: []byte("1"), Revision: 1})
+		ctx, kill := context.WithCancel(t.Context())
+		if !hasJoined {
+			n.Directory = directory{beforeJoin: kill}
+		}
+		uuid, err := n.identify(ctx)
+		must(t, err)
+		if err := n.register(ctx, uuid); (err == nil) != hasJoined {
+			t.Fatalf("the first start: %v", err)
+		}
+		kill()
+		must(t, os.RemoveAll(filepath.Join(n.Dir, witnessFile)))
+
+		again := starting(t, startEtcd(t), "full")
+		again.Dir, again.Local = n.Dir, n.Local
+		joined(t, again, membership.Node{Name: "empty"})
+		if err := again.register(t.Context(), uuid); !errors.Is(err, errNotFirst) {
+			t.Errorf("it is node %d: %v", again.Self.ID, err)
+		}
+		if err := CheckAlone(n.Dir); errors.Is(err, ErrAlone) != hasJoined || !hasJoined && err != nil {
+			t.Errorf("it has joined: %v; a start alone: %v", hasJoined, err)
+		}
+	}
 }
