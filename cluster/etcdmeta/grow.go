@@ -240,18 +240,18 @@ func CheckWithout(ctx context.Context, client *clientv3.Client, member uint64) e
 	return nil
 }
 
-// RemoveMember removes the named member from etcd, and reports whether it existed. If stopped is set, it fails for a member that still listens.
-func RemoveMember(ctx context.Context, client *clientv3.Client, name string, stopped bool) (found bool, err error) {
+// RemoveMember removes a member for which is holds, and reports whether there was one. If stopped is set, it fails for one that still listens.
+func RemoveMember(ctx context.Context, client *clientv3.Client, is func(*etcdserverpb.Member) bool, stopped bool) (found bool, err error) {
 	list, err := client.MemberList(ctx)
 	if err != nil {
 		return false, unavailable(err)
 	}
-	at := slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == name })
+	at := slices.IndexFunc(list.Members, is)
 	if at < 0 {
 		return false, nil
 	}
 	if stopped && slices.ContainsFunc(list.Members[at].PeerURLs, listens) {
-		return true, fmt.Errorf("node %s is running: stop it first", name)
+		return true, fmt.Errorf("node %s is running: stop it first", list.Members[at].Name)
 	}
 	began := time.Now()
 	return true, retry(ctx, growPause, "removing a member of etcd", func(context.Context) (bool, error) {

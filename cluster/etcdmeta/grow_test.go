@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -28,7 +29,7 @@ func TestAMemberIsRemovedRightAfterTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if found, err := RemoveMember(t.Context(), client, "n2", false); !found || err != nil {
+	if found, err := RemoveMember(t.Context(), client, func(m *etcdserverpb.Member) bool { return m.Name == "n2" }, false); !found || err != nil {
 		t.Fatalf("found %v: %v", found, err)
 	}
 	if list, err := client.MemberList(t.Context(), clientv3.WithSerializable()); err != nil || len(list.Members) != 2 {

@@ -48,6 +48,8 @@ type Node struct {
 	Protocol uint64 `json:"protocol,omitempty"`
 	// Knows is the newest format that its program knows; 0, from programs that do not report it, means format.V2.
 	Knows format.Version `json:"knows,omitempty"`
+	// Member is the ID of its member of etcd; 0: it has none, or its program does not report it.
+	Member uint64 `json:"member,omitempty"`
 	// Begins is the initial format of the cluster if this is its first node. It is not stored.
 	Begins format.Version `json:"-"`
 	// Brings is set if the node has groups from when it ran alone. These know it as node 1, so it accepts no other number. It is not stored.

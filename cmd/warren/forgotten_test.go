@@ -2,6 +2,7 @@ package main
 
 import (
 	"net"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -63,4 +64,24 @@ func TestAForgottenNodeOfAListSaysHowItComesBack(t *testing.T) {
 	if code := c.nodes[2].ends(); code != 1 || !strings.Contains(c.nodes[2].stderr.String(), "once without etcd_members") {
 		t.Errorf("exit code %d: %s", code, c.nodes[2].stderr.String())
 	}
+}
+
+// TestANodeThatWasStartedUnderAnothersName is refused, also while that one is down, and leaves no voter behind when it is forgotten.
+func TestANodeThatWasStartedUnderAnothersName(t *testing.T) {
+	c := startTrio(t)
+	c.keep(0, "q")
+	c.nodes[1].stop()
+	c.nodes[2].stop()
+	p := launch(t, c.dir, append(c.args(2), "--node-name", "n2", "--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", "")...)
+	if code := p.ends(); code != 1 || !strings.Contains(p.stderr.String(), "forget_cluster_node n2") {
+		t.Fatalf("exit code %d: %s", code, p.stderr.String())
+	}
+	c.begin(1)
+	c.nodes[1].ready()
+	within(t, clusterPatience, "n3 is forgotten", func() bool { _, code := c.ctl(0, "forget_cluster_node", "n3"); return code == 0 })
+	takeAway(t, filepath.Join(c.dir, "n3"))
+	c.join(2)
+	c.begin(2)
+	c.nodes[2].ready()
+	c.has(2, "q")
 }

@@ -199,9 +199,12 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 	if err := n.readdress(ctx); err != nil { // first: with the directory of another node, join would replace that one
 		return err
 	}
+	if err := n.checkNamesake(ctx, uuid); err != nil {
+		return err
+	}
 	n.Self, err = n.join(ctx, membership.Node{
 		UUID: uuid, Name: n.Name, Address: n.Advertise, Zone: n.Zone, Leads: n.Leads, Backend: !n.Frontend, Life: n.Life, Protocol: transport.Protocol(),
-		Knows: format.Newest, Begins: begins, Brings: brings,
+		Knows: format.Newest, Member: n.ownMember(), Begins: begins, Brings: brings,
 	})
 	if err != nil {
 		return fmt.Errorf("joining the cluster: %w", err)

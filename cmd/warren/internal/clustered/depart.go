@@ -1,6 +1,7 @@
 package clustered
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,7 +101,9 @@ func (n *Node) departWithoutMember(ctx context.Context, urls []string, last Last
 		return fmt.Errorf("%w. This node has lost its member of etcd, as after warren cluster recover: to start it, remove only %s, "+
 			"run warren cluster join with a new token, and leave out etcd_members", err, n.Embed.Dir)
 	}
-	if _, err := etcdmeta.RemoveMember(ctx, outside.client, n.Name, true); err != nil { // first: once forgotten, the name may be another node's
+	v := outside.registry.View()
+	own := memberOf(v, cmp.Or(v.Nodes[outside.Self.ID].Name, n.Name))
+	if _, err := etcdmeta.RemoveMember(ctx, outside.client, own, true); err != nil { // first: once forgotten, the name may be another node's
 		return err
 	}
 	return outside.registry.Forget(ctx, outside.Self.ID)
@@ -195,8 +198,7 @@ func (n *Node) checkOtherMembers(ctx context.Context) error {
 	if !n.OwnsEtcd() || n.learner {
 		return nil
 	}
-	_, member := n.etcd.Learner()
-	return etcdmeta.CheckWithout(ctx, n.client, member)
+	return etcdmeta.CheckWithout(ctx, n.client, n.ownMember())
 }
 
 // removeOwnMember takes this node's member out of etcd, which refuses that for some seconds after members have connected.
@@ -205,10 +207,9 @@ func (n *Node) removeOwnMember(ctx context.Context) error {
 		return nil
 	}
 	urls := n.EtcdURLs(ctx)
-	_, member := n.etcd.Learner()
 	for {
 		once, cancel := context.WithTimeout(ctx, askTime)
-		_, err := n.client.MemberRemove(once, member)
+		_, err := n.client.MemberRemove(once, n.ownMember())
 		cancel()
 		if err == nil || n.removed(ctx, urls) { // a removed member may stop before it answers
 			return nil

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
@@ -105,13 +106,54 @@ func (n *Node) vote(ctx context.Context) error {
 	return nil
 }
 
+// ownMember returns the ID of the node's member of etcd; 0: it has none.
+func (n *Node) ownMember() (id uint64) {
+	if n.etcd != nil {
+		_, id = n.etcd.Learner()
+	}
+	return id
+}
+
+// memberOf returns a test for the member of etcd of the node with a name. A member's own name counts only if no node has reported its ID:
+// it takes the name from the settings when it starts, even if its node is then refused for that name.
+func memberOf(v *membership.View, name string) func(*etcdserverpb.Member) bool {
+	return func(m *etcdserverpb.Member) bool {
+		for _, node := range v.Nodes {
+			if node.Member == m.ID {
+				return node.Name == name
+			}
+		}
+		return m.Name == name
+	}
+}
+
+// checkNamesake refuses to replace a node that has another member of etcd, which would stay as a voter without a node.
+func (n *Node) checkNamesake(ctx context.Context, uuid string) error {
+	old, _ := n.registry.View().Namesake(membership.Node{Name: n.Name, UUID: uuid})
+	if old.Member == 0 || old.Member == n.ownMember() {
+		return nil
+	}
+	list, err := n.client.MemberList(ctx)
+	if err != nil {
+		return fmt.Errorf("listing the members of etcd: %w", err)
+	}
+	if slices.ContainsFunc(list.Members, hasID(old.Member)) {
+		return fmt.Errorf("the node called %s at %s is a member of etcd: give this one another node_name or, if that one is lost, "+
+			"run rabbitmqctl forget_cluster_node %[1]s on another node", n.Name, old.Address)
+	}
+	return nil
+}
+
+func hasID(id uint64) func(*etcdserverpb.Member) bool {
+	return func(m *etcdserverpb.Member) bool { return m.ID == id }
+}
+
 // readdress updates the address of the node's member of etcd. With a list of members in the settings, that list determines the addresses.
 func (n *Node) readdress(ctx context.Context) error {
 	if !n.OwnsEtcd() {
 		return nil
 	}
-	_, member := n.etcd.Learner()
-	return n.Embed.Readdress(ctx, n.client, member)
+	return n.Embed.Readdress(ctx, n.client, n.ownMember())
 }
 
 func (n *Node) dialEtcd(ctx context.Context, endpoints []string) (*clientv3.Client, error) {
@@ -200,9 +242,10 @@ func (n *Node) EmbeddedURLs(ctx context.Context) (urls []string) {
 	if err != nil {
 		return nil
 	}
-	for _, node := range n.registry.View().Nodes {
+	v := n.registry.View()
+	for _, node := range v.Nodes {
 		for _, m := range list.Members {
-			if m.Name == node.Name && !m.IsLearner {
+			if memberOf(v, node.Name)(m) && !m.IsLearner {
 				urls = append(urls, m.ClientURLs...)
 			}
 		}

@@ -109,3 +109,50 @@ func TestAStartWaitsForASlowReadOfTheMetadata(t *testing.T) {
 		}
 	})
 }
+
+// misnamed returns a node with a member of etcd, and one whose member has since started under another name. Both have joined.
+func misnamed(t *testing.T, as string) (first, second *Node) {
+	t.Helper()
+	start := func(name string, member etcdmeta.EmbedOptions, grow ...string) *Node {
+		n := unopened(t, []string{member.ClientURL}, name)
+		n.Embed, n.Grow = &member, grow
+		uuid, err := n.identify(t.Context())
+		must(t, err)
+		must(t, n.openEtcd(t.Context()))
+		must(t, n.register(t.Context(), uuid))
+		return n
+	}
+	first = start("first", memberOptions(t, "first", etcdmeta.EmbedOptions{}))
+	second = start("second", memberOptions(t, as, etcdmeta.EmbedOptions{}), first.Endpoints...)
+	_, err := first.registry.Await(t.Context(), func(v *membership.View) bool { return len(v.Nodes) == 2 })
+	must(t, err)
+	return first, second
+}
+
+// TestAMemberOfEtcdIsKnownByItsNode, whatever it is called: it takes the name of the settings before the node may be refused for it.
+func TestAMemberOfEtcdIsKnownByItsNode(t *testing.T) {
+	first, second := misnamed(t, "typo")
+	ctx := t.Context()
+	if urls := first.EmbeddedURLs(ctx); len(urls) != 2 {
+		t.Errorf("nodes are sent to %v", urls)
+	}
+	if found, err := first.forgetRest(ctx, "typo", true); found || err != nil {
+		t.Fatalf("the member of a node passes for a leftover: %v", err)
+	}
+	must(t, first.forgetFrontend(ctx, first.registry.View(), second.Self.ID))
+	if len(first.registry.View().Nodes) != 2 {
+		t.Fatal("a frontend with a member is forgotten by itself")
+	}
+	stateless := starting(t, first.Endpoints, "second")
+	uuid, err := stateless.identify(ctx)
+	must(t, err)
+	if err := stateless.register(ctx, uuid); err == nil || !strings.Contains(err.Error(), "forget_cluster_node second") {
+		t.Fatalf("a node is replaced, and its member stays: %v", err)
+	}
+	must(t, stateless.forget(ctx, second.Self.ID))
+	list, err := first.client.MemberList(ctx)
+	if must(t, err); len(list.Members) != 1 || list.Members[0].Name != "first" {
+		t.Errorf("etcd has the members %v", list.Members)
+	}
+	must(t, stateless.register(ctx, uuid))
+}

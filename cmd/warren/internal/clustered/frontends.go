@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/store/format"
 )
@@ -65,7 +63,7 @@ func (n *Node) forgetFrontend(ctx context.Context, v *membership.View, id uint64
 	defer cancel()
 	name := v.Nodes[id].Name
 	etcd, err := n.client.MemberList(ctx)
-	if err != nil || slices.ContainsFunc(etcd.Members, func(m *etcdserverpb.Member) bool { return m.Name == name }) {
+	if err != nil || slices.ContainsFunc(etcd.Members, memberOf(v, name)) {
 		return err
 	}
 	if err := n.registry.ForgetDeparted(ctx, v, id); err != nil {

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/warrenmq/warren/broker"
@@ -132,7 +131,8 @@ const forgetTries = 3
 
 // forget removes a dead node from the cluster, and its member from etcd if that is embedded.
 func (n *Node) forget(ctx context.Context, id uint64) error {
-	name := n.registry.View().Nodes[id].Name
+	v := n.registry.View()
+	name := v.Nodes[id].Name
 	err := n.registry.Forget(ctx, id)
 	for tries := 1; errors.Is(err, meta.ErrUnavailable) && tries < forgetTries; tries++ {
 		err = n.registry.Forget(ctx, id)
@@ -141,10 +141,14 @@ func (n *Node) forget(ctx context.Context, id uint64) error {
 		return err
 	}
 	n.Logger.Warn().Uint64("forgotten", id).Str("name", name).Msg("a node was forgotten")
-	if n.Embed == nil {
-		return nil
+	is := memberOf(v, name)
+	if n.Embed == nil { // etcd may be external, where names mean nothing
+		if v.Nodes[id].Member == 0 {
+			return nil
+		}
+		is = hasID(v.Nodes[id].Member)
 	}
-	if _, err := etcdmeta.RemoveMember(ctx, n.client, name, false); err != nil {
+	if _, err := etcdmeta.RemoveMember(ctx, n.client, is, false); err != nil {
 		return fmt.Errorf("node %s is forgotten, but may still be a member of etcd: %w; repeat the command", name, err)
 	}
 	return nil
@@ -155,13 +159,13 @@ func (n *Node) forgetRest(ctx context.Context, name string, forgotten bool) (fou
 	if n.Embed == nil {
 		return false, nil
 	}
-	if found, err = etcdmeta.RemoveMember(ctx, n.client, name, !forgotten); found && err == nil {
+	if found, err = etcdmeta.RemoveMember(ctx, n.client, memberOf(n.registry.View(), name), !forgotten); found && err == nil {
 		n.Logger.Warn().Str("name", name).Msg("a member of etcd that had no node was removed")
 	}
 	return found, err
 }
 
-// etcdNodes implements cluster.Cluster.EtcdNodes. An embedded member has the name of its node.
+// etcdNodes implements cluster.Cluster.EtcdNodes.
 func (n *Node) etcdNodes(ctx context.Context, member string) (ids []uint64) {
 	if n.Embed != nil {
 		return nil
@@ -169,13 +173,13 @@ func (n *Node) etcdNodes(ctx context.Context, member string) (ids []uint64) {
 	ctx, cancel := context.WithTimeout(ctx, openLeast)
 	defer cancel()
 	list, err := n.client.MemberList(ctx) // an external etcd may refuse
-	if err != nil || !slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == member }) {
+	v := n.registry.View()
+	if err != nil || !slices.ContainsFunc(list.Members, memberOf(v, member)) {
 		return nil
 	}
-	v := n.registry.View()
-	for _, m := range list.Members {
-		if node, is := v.Namesake(membership.Node{Name: m.Name}); is && v.Alive[node.ID] {
-			ids = append(ids, node.ID)
+	for id, node := range v.Nodes {
+		if v.Alive[id] && slices.ContainsFunc(list.Members, memberOf(v, node.Name)) {
+			ids = append(ids, id)
 		}
 	}
 	return ids
