@@ -423,6 +423,7 @@ func (n *Node) Serve(b *broker.Broker) {
 	n.broker.Store(b)
 	n.living.serve(b)
 	n.wakeController() // groups may have been placed here since Configure
+	b.Raise()          // and the upgrade may have been finalised
 	for id := range n.registry.View().Nodes {
 		if id != n.Self.ID {
 			b.Found(id)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/meta"
@@ -69,7 +70,11 @@ func TestACopyThatEndedTooSoonGoesOn(t *testing.T) {
 func TestServingWakesTheController(t *testing.T) {
 	n := starting(t, startEtcd(t), "new")
 	n.living = newLiveness(1)
-	n.Serve(nil)
+	b, err := broker.Start(t.Context(), broker.Config{WithoutDefaults: true, NoClients: true})
+	must(t, err)
+	defer b.Close()
+	n.Serve(b)
+	n.broker.Store(nil) // it has no groups to hand over
 	if len(n.again) == 0 {
 		t.Error("new groups wait for the next periodic step")
 	}
