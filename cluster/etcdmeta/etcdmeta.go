@@ -168,8 +168,11 @@ func (s *Store) ask(ctx context.Context, key string) (revision int64, there bool
 // Reach waits until the watch has reached a revision. It requests a progress notification, so no change is needed for that.
 func (s *Store) Reach(ctx context.Context, revision int64) error {
 	if s.mirror.seen() < revision {
-		if err := s.Client.RequestProgress(s.ctx); err != nil {
-			return unavailable(err)
+		asking, cancel := context.WithCancel(s.ctx) // its values select the watch's stream
+		defer cancel()
+		defer context.AfterFunc(ctx, cancel)()
+		if err := s.Client.RequestProgress(asking); err != nil {
+			return unavailable(cmp.Or(ctx.Err(), err))
 		}
 	}
 	return unavailable(s.mirror.wait(ctx, revision))

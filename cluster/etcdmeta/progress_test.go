@@ -2,7 +2,10 @@ package etcdmeta
 
 import (
 	"context"
+	"errors"
+	"math"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -56,5 +59,25 @@ func TestProgressAheadOfChangesLosesNone(t *testing.T) {
 	}
 	if err := a.applyProgress(elsewhere.Header.Revision); err != nil || a.Revision() != elsewhere.Header.Revision {
 		t.Errorf("progress to %d without a change: at %d, %v", elsewhere.Header.Revision, a.Revision(), err)
+	}
+}
+
+// TestReachEndsWithItsContext, also while the watch reconnects: etcd may have gone right after it has named the revision.
+func TestReachEndsWithItsContext(t *testing.T) {
+	s := newServer(t)
+	n := s.open(Options{Timeout: time.Second})
+	s.stop()
+	for range 50 { // until the client has noticed
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		ended := make(chan error, 1)
+		go func() { ended <- n.Reach(ctx, math.MaxInt64) }()
+		select {
+		case err := <-ended:
+			if cancel(); !errors.Is(err, meta.ErrUnavailable) {
+				t.Fatal(err)
+			}
+		case <-time.After(20 * time.Second):
+			t.Fatal("it waits for etcd")
+		}
 	}
 }
