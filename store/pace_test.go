@@ -47,7 +47,7 @@ func TestWritesGoOnBesideADamagedTable(t *testing.T) {
 	}
 }
 
-// TestCommitsWaitForCompactions that are behind, or reads would get slower without end.
+// TestCommitsWaitForCompactions that are behind, or reads would get slower without end. If these hang, the node is no longer ready.
 func TestCommitsWaitForCompactions(t *testing.T) {
 	const layers = 4 * depthMax
 	var slow sync.RWMutex
@@ -74,7 +74,10 @@ func TestCommitsWaitForCompactions(t *testing.T) {
 		return !free
 	})
 	written := s.layers(t, layers)
-	slow.Unlock()
+	func() {
+		defer slow.Unlock()
+		until(t, "the wait counts as a stall", func() bool { return s.Stalled() > 0 })
+	}()
 	until(t, "everything is written", func() bool { return written.Load() == layers })
 	must(t, s.Close())
 }

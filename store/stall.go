@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// stallWatch tracks how long a sync has been outstanding.
+// stallWatch tracks how long commits wait.
 type stallWatch struct {
 	waiting atomic.Int64 // commits
 	since   atomic.Int64 // when the first began to wait, or the last ended: nanoseconds after opened
@@ -15,7 +15,7 @@ type stallWatch struct {
 
 func (w *stallWatch) elapsed() int64 { return int64(w.now().Sub(w.opened)) }
 
-// begin records a commit. Calls are not concurrent.
+// begin records a commit. Concurrent calls may each find that none waits, and set about the same time.
 func (w *stallWatch) begin() {
 	if w.waiting.Load() == 0 {
 		w.since.Store(w.elapsed())

@@ -265,13 +265,13 @@ func GetIn(r pebble.Reader, key []byte) (value []byte, ok bool, err error) {
 // Commit applies a batch, which is handed over. done, unless it is nil, is called when the batch is on the disk, from another goroutine, in
 // the order of the commits.
 func (s *Store) Commit(b *Batch, done func()) {
+	s.stall.begin() // first: the lock is held while compactions lag
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return // the process is ending: done is never called
 	}
 	s.commits.Add(1)
-	s.stall.begin()
 	if point, ok := s.apply(b, true); ok {
 		s.pending <- commit{batch: b, point: point, done: done}
 	}
