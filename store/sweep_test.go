@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -406,3 +408,32 @@ func TestACopyIsWholeThoughAllIsReplacedAndSwept(t *testing.T) {
 	copied.wantEntries(t, copied.DB, count)
 	must(t, copied.Close())
 }
+
+// TestAFileIsNotFreedUnderACommit whose value is in it, and whose reference is not applied yet.
+func TestAFileIsNotFreedUnderACommit(t *testing.T) {
+	s := openSmall(t, vfs.NewMem())
+	defer func() { must(t, s.Close()) }()
+	b, key, value := s.NewBatch(), entryKey(1, 1), entryValue(1, 4<<10)
+	b.SetEntry(key, value[:1], value[1:])
+	s.mu.Lock() // the first half of Commit
+	s.placeValues(b)
+	swept := make(chan error, 1)
+	s.sweeper.urgent.Store(true)
+	go func() {
+		_, _, err := s.sweepRound()
+		swept <- err
+	}()
+	for stacks := make([]byte, 1<<20); len(swept) == 0 && !waitsToSeal.Match(stacks[:runtime.Stack(stacks, true)]); {
+		runtime.Gosched()
+	}
+	b.long = nil
+	s.CommitLazily(b)
+	s.mu.Unlock()
+	must(t, <-swept)
+	if got, _, err := s.Get(key); err != nil || !bytes.Equal(got, value) {
+		t.Errorf("%d bytes of %d: %v", len(got), len(value), err)
+	}
+}
+
+// waitsToSeal matches the stack of a goroutine that waits for a lock in sealValues. Package synctest does not wait for such a one.
+var waitsToSeal = regexp.MustCompile(`Mutex\)\.Lock.*\n.*\n.*sealValues`)

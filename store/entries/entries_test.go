@@ -378,3 +378,26 @@ func TestRenewedBytesStayWhereTheyWere(t *testing.T) {
 		}
 	})
 }
+
+// TestAnErasedGroupStaysSoAfterACrash: the next group with its number must not find its entries or its vote.
+func TestAnErasedGroupStaysSoAfterACrash(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	db, err := store.Open("data", store.Options{FS: fs})
+	must(t, err)
+	b := db.NewBatch()
+	for _, group := range []uint64{7, 8} {
+		s := New(db, group)
+		s.fill(1, 3, 1, 10)
+		s.SetHardState(b, HardState{Term: 1, Vote: 2})
+	}
+	db.CommitAndWait(b)
+	Erase(db, 7)
+	left := fs.CrashClone(vfs.CrashCloneCfg{})
+	must(t, db.Close())
+	db, err = store.Open("data", store.Options{FS: left})
+	must(t, err)
+	if groups, err := Groups(db.DB); err != nil || !slices.Equal(groups, []uint64{8}) {
+		t.Errorf("the groups %v are there: %v", groups, err)
+	}
+	must(t, db.Close())
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 
@@ -126,4 +127,24 @@ func TestAPairThatIsNoneIsNamed(t *testing.T) {
 		t.Error(err)
 	}
 	check(t, s.Close())
+}
+
+// TestValuesOutliveTheBlocksThatTheyWereReadFrom, which are more than the cache holds.
+func TestValuesOutliveTheBlocksThatTheyWereReadFrom(t *testing.T) {
+	fs := vfs.NewMem()
+	s, d := open(t, fs)
+	var ops []meta.Op
+	for i := range 200 {
+		ops = append(ops, put(fmt.Sprint("key", i), strings.Repeat(fmt.Sprint(i, " "), 10*i)))
+	}
+	commit(t, d, ops...)
+	want := text(t, d)
+	check(t, errors.Join(s.DB.Flush(), s.Close()))
+	s, err := store.Open("data", store.Options{FS: fs, CacheBytes: 16 << 10})
+	check(t, err)
+	d, err = Open(ctx, s)
+	check(t, errors.Join(err, s.Close()))
+	if text(t, d) != want {
+		t.Error("the values have changed")
+	}
 }
