@@ -270,6 +270,20 @@ func TestADamagedCopyIsTakenOnlyIfOthersMayLackWhatWasConfirmed(t *testing.T) {
 	}
 }
 
+// TestHalfOfTheVotersDoNotStandInForADamagedCopy: the fourth may be removed already, and the first two have then confirmed by themselves.
+func TestHalfOfTheVotersDoNotStandInForADamagedCopy(t *testing.T) {
+	copyOn := func(node, index uint64) Shown {
+		return Shown{Node: node, Groups: []Member{{Index: index, Voters: []uint64{1, 2, 3, 4}, Damaged: node == 1}}}
+	}
+	shown := []Shown{copyOn(1, 100), copyOn(3, 98), copyOn(4, 98)}
+	if from, err := choose([]uint64{0}, shown); err != nil || from[0] != 0 {
+		t.Errorf("two of four are intact: %v, %v", from, err)
+	}
+	if from, err := choose([]uint64{0}, append(shown, copyOn(2, 99))); err != nil || from[0] != 3 {
+		t.Errorf("three of four are intact: %v, %v", from, err)
+	}
+}
+
 // TestTheMetadataAreTheNewestOfAllNodes: one that is cut off from etcd may lack a key that others seal with.
 func TestTheMetadataAreTheNewestOfAllNodes(t *testing.T) {
 	nodes, read := three(), false
