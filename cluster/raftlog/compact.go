@@ -137,7 +137,7 @@ func (a *applier) freeSpace() {
 	if a.bare {
 		dead -= a.deadLeft
 	}
-	if a.compacting() || a.ending || dead < cheapBytes || !a.snapshotIsCurrent() && dead < a.state {
+	if a.compacting() || dead < cheapBytes || !a.snapshotIsCurrent() && dead < a.state {
 		return
 	}
 	a.short = true
