@@ -80,7 +80,7 @@ type endpoints struct {
 
 const (
 	keysTime      = 5 * time.Minute // after which keys are fetched again
-	fetchInterval = time.Second     // between two fetches caused by unknown keys
+	fetchInterval = time.Second     // between two fetches caused by unknown keys or wrong signatures
 	fetchTime     = 5 * time.Second // timeout of a request to the issuer
 	answerMax     = 1 << 20         // bytes of an answer
 )
@@ -143,7 +143,13 @@ func (i *Issuer) verify(ctx context.Context, token string) (jwt.MapClaims, error
 		have = i.renew(ctx, have)
 	}
 	if have != nil && have.all != nil {
-		if claims, err = i.parse(token, have.all); !errors.Is(err, jwkset.ErrKeyNotFound) {
+		claims, err = i.parse(token, have.all)
+		if errors.Is(err, jwt.ErrTokenSignatureInvalid) && began.Sub(have.at) >= fetchInterval { // the key may have been replaced under its id
+			if fresh, failure := i.fetch(ctx, began); failure == nil {
+				claims, err = i.parse(token, fresh.all)
+			}
+		}
+		if !errors.Is(err, jwkset.ErrKeyNotFound) {
 			return claims, refuse(err)
 		}
 	}

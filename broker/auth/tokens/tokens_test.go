@@ -327,6 +327,36 @@ func TestWhenKeysAreFetchedAgain(t *testing.T) {
 	})
 }
 
+// TestAKeyThatIsReplacedUnderItsID, or that has none, is fetched. Wrong signatures cause one request a second, and wait for none.
+func TestAKeyThatIsReplacedUnderItsID(t *testing.T) {
+	old, next := newSigner(t), newSigner(t)
+	for _, id := range []string{"1", ""} {
+		synctest.Test(t, func(t *testing.T) {
+			old.t, next.t = t, t
+			a := &answering{body: old.set(id, "")}
+			i := a.issuer(t)
+			first := old.login(i, id)
+			a.body = next.set(id, "")
+			time.Sleep(fetchInterval)
+			if later := next.login(i, id); first != nil || later != nil {
+				t.Errorf("kid %q: the old key at first: %v; the new one: %v", id, first, later)
+			}
+			for _, a.body = range []string{a.body, "out of order"} {
+				time.Sleep(fetchInterval)
+				began, before := time.Now(), a.asked
+				for range 5 {
+					if wrong, right := old.login(i, id), next.login(i, id); !errors.Is(wrong, auth.ErrRefused) || right != nil {
+						t.Errorf("kid %q: the old key: %v; the new one: %v", id, wrong, right)
+					}
+				}
+				if a.asked != before+1 || time.Since(began) > 0 {
+					t.Errorf("kid %q: %d requests in %v", id, a.asked-before, time.Since(began))
+				}
+			}
+		})
+	}
+}
+
 // TestAnInactiveTokenIsRefused, whatever else the issuer says of it.
 func TestAnInactiveTokenIsRefused(t *testing.T) {
 	for active, taken := range map[string]bool{"true": true, "false": false, "null": false} {
