@@ -349,7 +349,7 @@ func TestWhoMayRead(t *testing.T) {
 			t.Errorf("%q: %d, want %d", login, answer.StatusCode, want)
 		}
 	}
-	for path, want := range map[string]int{"/": 404, "/metricsx": 404, "/metrics/memory": 404} {
+	for path, want := range map[string]int{"/": 404, "/metricsx": 404, "/metrics/memory": 404, "/metrics/default": 200, "/metrics/default/": 200, "/metrics/per-object/": 200} {
 		answer := must[*http.Response](t)(http.Get(strings.Replace(address, "//", "//guest:guest@", 1) + path))
 		answer.Body.Close()
 		if answer.StatusCode != want {

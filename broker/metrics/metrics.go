@@ -163,7 +163,7 @@ const contentType = "text/plain; version=0.0.4; charset=utf-8"
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	rest, found := strings.CutPrefix(r.URL.Path, s.Path)
-	which := strings.TrimPrefix(rest, "/")
+	which := strings.TrimSuffix(strings.TrimPrefix(rest, "/"), "/")
 	switch {
 	case !found || rest != "" && rest[0] != '/':
 		http.NotFound(w, r)

@@ -9,13 +9,17 @@ import (
 
 // pages maps the part of the URL path after Settings.Path to the function that writes the page.
 var pages = map[string]func(*Server, *page, filter){
-	"":           func(s *Server, p *page, _ filter) { s.overall(p, s.PerObject) },
+	"":           (*Server).standard,
+	"default":    (*Server).standard,
 	"per-object": func(s *Server, p *page, _ filter) { s.overall(p, true) },
 	"detailed":   (*Server).detailed,
 }
 
 // prefix is the prefix of RabbitMQ's metric names.
 const prefix = "rabbitmq_"
+
+// standard writes all metrics, in the form that the settings choose.
+func (s *Server) standard(p *page, _ filter) { s.overall(p, s.PerObject) }
 
 // overall writes all metrics, aggregated or per object.
 func (s *Server) overall(p *page, objects bool) {
