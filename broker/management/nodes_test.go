@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net/url"
 	"reflect"
 	"strings"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // threeNodes returns the API of the nodes a and b, which know of a third, c, that is down.
@@ -180,5 +182,60 @@ func TestASilentNodeKeepsNoConnectionOfAUserOpenElsewhere(t *testing.T) {
 		if _, err := c.Next(); err == nil || !strings.Contains(err.Error(), "Closed via management plugin") {
 			t.Fatalf("the client hears %v", err)
 		}
+	}
+}
+
+// TestConnectionsOfOneName, as proxies on each node's loopback address make them: users reach their own, others that of the node they ask.
+func TestConnectionsOfOneName(t *testing.T) {
+	a, b := threeNodes(t)
+	for node, w := range map[string]*world{"a": a, "b": b} {
+		w.Node = node
+		w.user("tenant", api.TagManagement)
+		w.user("watcher", api.TagMonitoring)
+		w.permit("tenant", "/")
+		w.permit("watcher", "/")
+		w.do(201, "PUT", "/queues/%2F/q", "")
+	}
+	connect := func(w *world, user string) {
+		_, err := w.client(user, "/").Call(1, &protocol.BasicConsume{Queue: "q", ConsumerTag: user + "@" + w.Node})
+		w.must(err)
+	}
+	connect(a, "guest")
+	connect(b, "guest")
+	name := url.PathEscape(fmt.Sprint(at(a.get("/connections"), 0, "name")))
+	shows := func(w *world, user, owner, node string) {
+		t.Helper()
+		for _, path := range []string{"/connections/" + name, "/connections/" + name + "/channels", "/channels/" + name + "%20(1)"} {
+			body := w.as(user, "GET", path+"?columns=node,user", "").body
+			if strings.Trim(body, "[]") != fmt.Sprintf(`{"node":%q,"user":%q}`, node, owner) {
+				t.Errorf("%s asks %s for %s: %s", user, w.Node, path, body)
+			}
+		}
+	}
+	shows(a, "guest", "guest", "a")
+	shows(b, "guest", "guest", "b")
+	ask := a.Nodes.Ask
+	a.Nodes.Ask = func(ctx context.Context, node uint64, question []byte) ([]byte, error) { // the sessions of each world are on its node 1
+		said, err := ask(ctx, node, question)
+		return bytes.ReplaceAll(said, []byte(`"node":1`), []byte(`"node":2`)), err
+	}
+	if got := a.do(200, "GET", "/channels/"+name+"%20(1)", "").body; !strings.Contains(got, "guest@a") || strings.Contains(got, "guest@b") {
+		t.Errorf("the consumers of another node's channel: %s", got)
+	}
+	for _, user := range []string{"tenant", "watcher"} {
+		connect(b, user)
+		if user == "tenant" {
+			shows(a, user, user, "b")
+		}
+		if r := a.as(user, "DELETE", "/connections/"+name, ""); r.status != 204 {
+			t.Fatalf("%s: %v", user, r)
+		}
+		left := a.do(200, "GET", "/connections/username/guest?columns=node,state", "").body
+		if left != `[{"node":"a","state":"running"},{"node":"b","state":"running"}]` {
+			t.Fatalf("%s has closed another's connection: %s", user, left)
+		}
+		a.eventually("the user's own is closed", func() bool {
+			return !strings.Contains(a.do(200, "GET", "/connections/username/"+user, "").body, `"running"`)
+		})
 	}
 }

@@ -23,7 +23,7 @@ func (s *API) Routes() []api.Route {
 		api.Get("/connections/username/{user}", api.OwnUser, (*request).listConnections, "The connections of a user"),
 		api.Delete("/connections/username/{user}", api.OwnUserOrAdmin, (*request).closeConnections, "Close the connections of a user"),
 		api.Get("/connections/{name}", api.AnyUser, api.Of((*request).connection, (*request).getConnection), "A connection"),
-		api.Delete("/connections/{name}", api.AnyUser, api.Of((*request).connection, (*request).closeConnection), "Close a connection; the header X-Reason says why"),
+		api.Delete("/connections/{name}", api.AnyUser, api.Of((*request).closable, (*request).closeConnection), "Close a connection; the header X-Reason says why"),
 		api.Get("/connections/{name}/channels", api.AnyUser, api.Of((*request).connection, (*request).listConnectionChannels), "The channels of a connection"),
 		api.Get("/connections/{name}/sessions", api.AnyUser, api.Of((*request).connection, (*request).listConnectionSessions), "The AMQP 1.0 sessions of a connection: none"),
 		api.Get("/channels", api.AnyUser, (*request).listChannels, "The channels"),
@@ -36,21 +36,31 @@ func (s *API) Routes() []api.Route {
 }
 
 // connection finds the connection in the path, on any node. A user without monitoring rights may access only their own.
-func (q *request) connection() (objectRef, error) {
-	found := q.gather(sessionsAsked{Name: q.Values["name"]})
-	if len(found) == 0 || q.Values["name"] == "" { // an empty name matches all connections
+func (q *request) connection() (objectRef, error) { return q.findConnection(q.Monitors()) }
+
+// closable is connection for closing: only administrators may close those of others.
+func (q *request) closable() (objectRef, error) { return q.findConnection(q.Administrates()) }
+
+// findConnection finds the connection in the path, among all or among the user's own.
+func (q *request) findConnection(ofAnybody bool) (objectRef, error) {
+	name, own := q.Values["name"], q.Principal.Name()
+	found := q.gather(sessionsAsked{Name: name})
+	if len(found) == 0 || name == "" { // an empty name matches all connections
 		return objectRef{}, api.ErrNotFound
 	}
-	if !q.Monitors() && !q.owns(q.Values["name"]) {
-		return objectRef{}, api.ErrObject
+	if !ofAnybody {
+		if found = q.gather(sessionsAsked{Name: name, User: &own}); len(found) == 0 {
+			return objectRef{}, api.ErrObject
+		}
 	}
-	return found[0], nil
+	return q.nearest(found), nil
 }
 
-// owns reports whether a connection is the user's own.
-func (q *request) owns(name string) bool {
-	own := q.Principal.Name()
-	return len(q.gather(sessionsAsked{Name: name, User: &own})) > 0
+// nearest picks one of the connections or channels that have the same name, this node's if there is one. Names are made of addresses, which
+// may repeat from node to node.
+func (q *request) nearest(named []objectRef) objectRef {
+	here := slices.IndexFunc(named, func(p objectRef) bool { return p.node == q.Nodes.Self })
+	return named[max(here, 0)]
 }
 
 func (q *request) listConnections() (*api.Answer, error) { return q.list(false) }
@@ -148,10 +158,11 @@ func (q *request) closeOnNode(node uint64, of sessionsAsked) error {
 }
 
 func (q *request) closeConnection(p objectRef) (*api.Answer, error) {
-	if !q.Administrates() && !q.owns(p.Name) {
-		return nil, api.ErrObject
+	asked := sessionsAsked{Name: p.Name}
+	if own := q.Principal.Name(); !q.Administrates() {
+		asked.User = &own
 	}
-	return api.Done(q.closeOnNode(p.node, sessionsAsked{Name: p.Name}))
+	return api.Done(q.closeOnNode(p.node, asked))
 }
 
 // closeConnections goes on after a node that does not answer, and then fails.
@@ -168,7 +179,8 @@ func (q *request) listConnectionSessions(objectRef) (*api.Answer, error) { retur
 func (q *request) listChannels() (*api.Answer, error) { return q.list(true) }
 
 func (q *request) listConnectionChannels(p objectRef) (*api.Answer, error) {
-	return api.OK(q.refList(q.gather(sessionsAsked{Name: p.Name, Channels: true})))
+	named := q.gather(sessionsAsked{Name: p.Name, Channels: true})
+	return api.OK(q.refList(slices.DeleteFunc(named, func(ch objectRef) bool { return ch.node != p.node || ch.Session != p.Session })))
 }
 
 func (s *API) channelObject(of session.Info, ch *session.ChannelInfo, a history.Ages) api.Object {
@@ -196,19 +208,20 @@ func (q *request) getChannel() (*api.Answer, error) {
 		return nil, api.ErrNotFound
 	}
 	q.Values["name"] = connection
-	p, err := q.connection()
-	if err != nil {
+	if _, err := q.connection(); err != nil {
 		return nil, err
 	}
-	for _, one := range q.gather(sessionsAsked{Name: p.Name, Channels: true}) {
-		if int(one.Channel) == number {
-			o := q.refObjects([]objectRef{one})[0]
-			o["consumer_details"] = q.consumersOn(o, one.Session)
-			o["publishes"], o["deliveries"] = []any{}, []any{}
-			return api.OK(o)
-		}
+	asked := q.conditions()
+	asked.Name, asked.Channels = connection, true
+	named := slices.DeleteFunc(q.gather(asked), func(p objectRef) bool { return int(p.Channel) != number })
+	if len(named) == 0 {
+		return nil, api.ErrNotFound
 	}
-	return nil, api.ErrNotFound
+	p := q.nearest(named)
+	o := q.refObjects([]objectRef{p})[0]
+	o["consumer_details"] = q.consumersOn(o, p)
+	o["publishes"], o["deliveries"] = []any{}, []any{}
+	return api.OK(o)
 }
 
 // cutChannel splits a channel's name into the connection's name and the channel number.
@@ -220,16 +233,16 @@ func cutChannel(name string) (connection string, number int, ok bool) {
 }
 
 // consumersOn describes the consumers of a channel.
-func (q *request) consumersOn(channel api.Object, sessionID uint64) []api.Object {
+func (q *request) consumersOn(channel api.Object, p objectRef) []api.Object {
 	own := []api.Object{}
 	vhost, _ := channel["vhost"].(string)
 	v := q.Catalog.VHost(vhost)
 	if count, _ := api.Number(channel["consumer_count"]); v == nil || count == 0 {
 		return own
 	}
-	asked := consumersAsked{VHosts: []string{vhost}, Session: sessionID}
+	asked, node := consumersAsked{VHosts: []string{vhost}, Session: p.Session}, q.Names()(p.node)
 	for _, o := range q.consumers(q.Context(), slices.Collect(v.Queues), asked) {
-		if on, _ := o["channel_details"].(api.Object); on["name"] == channel["name"] {
+		if on, _ := o["channel_details"].(api.Object); on["name"] == p.Name && on["node"] == node {
 			own = append(own, o)
 		}
 	}
