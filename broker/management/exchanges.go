@@ -39,7 +39,8 @@ func (q *request) exchangeObjects(list []*topology.Exchange) []api.Object {
 			behind = append(behind, x.Memory)
 		}
 	}
-	held := q.queues.Delayed(q.Context(), behind)
+	var held map[uint64]float64
+	q.Await(func() { held = q.queues.Delayed(q.Context(), behind) })
 	out := api.Each(list, exchangeObject)
 	for i, x := range list {
 		if x.Type == delayedType && x.Memory != nil {

@@ -200,7 +200,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		err = s.Editor.Settled(r.Context())
 	}
 	if err == nil {
-		err = a.Send(q.Download(), r)
+		err = a.Send(q.Request)
 	}
 	if err != nil {
 		f := api.AsFailure(err)

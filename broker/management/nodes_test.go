@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net/url"
 	"reflect"
+	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -17,6 +19,7 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -237,5 +240,54 @@ func TestConnectionsOfOneName(t *testing.T) {
 		a.eventually("the user's own is closed", func() bool {
 			return !strings.Contains(a.do(200, "GET", "/connections/username/"+user, "").body, `"running"`)
 		})
+	}
+}
+
+// TestListsThatWaitDelayNoOthers, though they are as many as may be built at a time.
+func TestListsThatWaitDelayNoOthers(t *testing.T) {
+	for path, question := range map[string]string{"/queues": "queues", "/exchanges": "exchanges", "/vhosts": "vhosts", "/connections": "objects"} {
+		a, leader := movingQueue(t)
+		leader.Store(2)
+		a.Nodes.Nodes = func() []cluster.Node { return []cluster.Node{{ID: 1, Alive: true}, {ID: 2, Alive: true}} }
+		ask, stalled := a.Nodes.Ask, make(chan struct{})
+		var waiting, listed atomic.Int64
+		a.Nodes.Ask = func(ctx context.Context, node uint64, asked []byte) ([]byte, error) {
+			if bytes.Contains(asked, []byte(`"ask":"`+question+`"`)) {
+				waiting.Add(1)
+				<-stalled
+			}
+			return ask(ctx, node, asked)
+		}
+		func() {
+			var lists sync.WaitGroup
+			defer lists.Wait()
+			defer close(stalled)
+			for range runtime.GOMAXPROCS(0) {
+				lists.Go(func() { a.as("guest", "GET", path, "") })
+			}
+			a.eventually(path+" waits", func() bool { return int(waiting.Load()) >= min(runtime.GOMAXPROCS(0), 4) })
+			lists.Go(func() { listed.Store(int64(a.as("guest", "GET", "/users", "").status)) })
+			a.eventually("users are listed while "+path+" waits", func() bool { return listed.Load() == 200 })
+		}()
+	}
+}
+
+// TestListsOfAStalledGroupDelayNoOthers: they still wait when another list is complete.
+func TestListsOfAStalledGroupDelayNoOthers(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	var lists sync.WaitGroup
+	defer lists.Wait()
+	stalled := make(chan struct{})
+	defer close(stalled)
+	w.must(w.groups.one.Do(func(*queue.Set) { <-stalled }))
+	var begun, ended atomic.Int64
+	w.Groups = func() []*group.Group { begun.Add(1); return []*group.Group{w.groups.one} }
+	for range runtime.GOMAXPROCS(0) {
+		lists.Go(func() { w.as("guest", "GET", "/queues", ""); ended.Add(1) })
+	}
+	w.eventually("the lists ask the group", func() bool { return int(begun.Load()) >= 2*runtime.GOMAXPROCS(0) })
+	if w.get("/users"); ended.Load() > 0 {
+		t.Error("the users are listed only once a list of queues has given up")
 	}
 }

@@ -186,7 +186,8 @@ func (f *Failure) Send(w http.ResponseWriter) {
 type Stream func(context.Context, http.ResponseWriter)
 
 // Send sends an answer; an error means that nothing was sent.
-func (a *Answer) Send(w http.ResponseWriter, r *http.Request) error {
+func (a *Answer) Send(q *Request) error {
+	w, r := q.Download(), q.HTTP
 	h := w.Header()
 	if a.Location != "" {
 		h.Set("Location", a.Location)
@@ -209,6 +210,7 @@ func (a *Answer) Send(w http.ResponseWriter, r *http.Request) error {
 	}
 	switch body := a.Body.(type) {
 	case *List:
+		body.of = q
 		return body.send(w, a.Status, r.URL.Query())
 	case Table:
 		sendBody(w, a.Status, "text/csv; charset=utf-8", body.text())

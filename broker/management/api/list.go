@@ -26,6 +26,8 @@ type List struct {
 	Keys  func(indexes []int, field []string) (c Column, ok bool) // fast path to one field of each object; may be nil
 	Paged bool                                                    // supports pagination
 	Large bool                                                    // its objects are built one at a time
+
+	of *Request // which it answers; set when it is sent
 }
 
 // chunk is how many objects are built at a time.
@@ -298,6 +300,22 @@ func (l *List) stream(w io.Writer, indexes []int, columns [][]string) {
 // buildSlots limits how many lists build objects concurrently, so that they do not delay messages.
 var buildSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 
+// slotPatience is how long a list keeps its build slot while it waits.
+const slotPatience = 50 * time.Millisecond
+
+// Await runs wait, which waits for groups or other nodes. If they are slow, the build slot of the request's list serves other lists meanwhile.
+func (q *Request) Await(wait func()) {
+	if q.building {
+		lend := time.AfterFunc(slotPatience, func() { <-buildSlots })
+		defer func() {
+			if !lend.Stop() {
+				buildSlots <- struct{}{}
+			}
+		}()
+	}
+	wait()
+}
+
 // streams is the number of lists being sent.
 var streams atomic.Int64
 
@@ -329,7 +347,11 @@ func (l *List) parts(indexes []int, size int) iter.Seq[[]int] {
 // text builds objects and returns them as comma-separated JSON, with a leading comma unless first is set.
 func (l *List) text(part []int, columns [][]string, first bool) []byte {
 	buildSlots <- struct{}{}
-	defer func() { <-buildSlots }()
+	l.of.building = true
+	defer func() {
+		l.of.building = false
+		<-buildSlots
+	}()
 	var out []byte
 	for _, o := range l.Show(part) {
 		if !first {

@@ -38,6 +38,7 @@ type Request struct {
 	Budgets   *limits.Budgets // nil: unlimited memory
 	Handovers *Handovers
 	handsOver bool
+	building  bool // its list has a build slot
 	claims    []func()
 	received  progress
 	sent      progress

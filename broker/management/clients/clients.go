@@ -188,7 +188,8 @@ func (q *request) refObjects(part []objectRef) []api.Object {
 		asked.Places, asked.Query = append(asked.Places, p), q.HTTP.URL.RawQuery
 		questions[p.node] = asked
 	}
-	said := q.askObjects.Each(q.Context(), questions)
+	var said map[uint64][]api.Object
+	q.Await(func() { said = q.askObjects.Each(q.Context(), questions) })
 	for node, where := range at {
 		for i, to := range where {
 			if list := said[node]; i < len(list) {

@@ -125,7 +125,8 @@ func addUp(q *api.Request, ask *cluster.Question[namesAsked, []api.Object], obje
 	if len(objects) == 0 || needs.Only(func(field string) bool { return objects[0][field] != nil }) {
 		return
 	}
-	said, _ := ask.Everywhere(q.Context(), namesAsked{names, q.HTTP.URL.RawQuery, needs}) // this node always answers
+	var said [][]api.Object
+	q.Await(func() { said, _ = ask.Everywhere(q.Context(), namesAsked{names, q.HTTP.URL.RawQuery, needs}) }) // this node always answers
 	for i, o := range objects {
 		var more []api.Object
 		for _, one := range said[1:] {

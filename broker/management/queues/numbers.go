@@ -75,9 +75,10 @@ func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, de
 	} else if needs.Only(knownWithCounts) {
 		detail = onlyCounts
 	}
-	s.Nodes.AwaitThaw(q.Context())
+	q.Await(func() { s.Nodes.AwaitThaw(q.Context()) })
 	led := s.Groups()
-	numbers := s.askQueueNumbers(q.Context(), queues, detail)
+	var numbers map[uint64]queueNumbers
+	q.Await(func() { numbers = s.askQueueNumbers(q.Context(), queues, detail) })
 	elsewhere := map[uint64]int{} // indexes of the queues that are not led here
 	for i, one := range queues {
 		n, known := numbers[one.ID]
@@ -112,8 +113,10 @@ func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, de
 			}
 		}
 	}
-	ask(func(group uint64) []uint64 { return []uint64{s.Nodes.Leader(group)} })
-	ask(s.Nodes.Members) // any of them may have become the leader meanwhile
+	q.Await(func() {
+		ask(func(group uint64) []uint64 { return []uint64{s.Nodes.Leader(group)} })
+		ask(s.Nodes.Members) // any of them may have become the leader meanwhile
+	})
 }
 
 // knownHere reports whether a field of a queue needs no answer from its leader.
