@@ -2,7 +2,6 @@ package configure
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -44,7 +43,7 @@ func pageLogin(v *settings.Values, failed func(error)) (map[string]any, *tokenPr
 		}
 		server["use_token_endpoint_proxy"] = true
 		about, _ := server["oauth_metadata_url"].(string)
-		proxy.sources[id] = tokenSource{metadata: about, secret: secret, client: &http.Client{Transport: overHTTP(config, 0)}}
+		proxy.sources[id] = newTokenSource(about, secret, overHTTP(config, 0))
 	}
 	if len(servers) == 0 {
 		return nil, nil, nil

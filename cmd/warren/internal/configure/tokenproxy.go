@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -31,10 +32,30 @@ type tokenSource struct {
 }
 
 const (
-	issuerTime  = 15 * time.Second // for both requests to an issuer
-	questionMax = 64 << 10         // bytes of a request
-	answerMax   = 1 << 20          // bytes of a response
+	issuerTime   = 15 * time.Second // for both requests to an issuer
+	questionMax  = 64 << 10         // bytes of a request
+	answerMax    = 1 << 20          // bytes of a response
+	redirectsMax = 10               // for one request
 )
+
+func newTokenSource(metadata, secret string, transport http.RoundTripper) tokenSource {
+	return tokenSource{metadata: metadata, secret: secret, client: &http.Client{Transport: transport, CheckRedirect: checkRedirect}}
+}
+
+// checkRedirect keeps the secret on the host of the token endpoint, and a request with TLS from going on without.
+func checkRedirect(to *http.Request, via []*http.Request) error {
+	switch last := via[len(via)-1].URL; {
+	case len(via) > redirectsMax:
+		return errors.New("it redirects too often")
+	case dropsTLS(last, to.URL):
+		return errors.New("it redirects to an address without TLS")
+	case to.Method == http.MethodPost && to.URL.Host != last.Host:
+		return errors.New("it redirects to another host, and the client secret is not sent on")
+	}
+	return nil
+}
+
+func dropsTLS(from, to *url.URL) bool { return from.Scheme == "https" && to.Scheme != "https" }
 
 // ServeHTTP implements http.Handler.
 func (p *tokenProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -80,17 +101,27 @@ func writeAnswer(w http.ResponseWriter, status int, value any) {
 	_ = json.NewEncoder(w).Encode(value) // the client may be gone
 }
 
-// describe returns the issuer's discovery document.
+// describe returns the issuer's discovery document, if it names a token endpoint that the secret may be sent to.
 func (s tokenSource) describe(ctx context.Context) (about map[string]any, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.metadata, nil)
 	if err != nil {
 		return nil, err
 	}
 	status, err := s.do(request, &about)
-	if err == nil && status != http.StatusOK {
-		err = fmt.Errorf("%s answers %d", s.metadata, status)
+	if status != 0 && status != http.StatusOK {
+		return nil, fmt.Errorf("%s answers %d", request.URL.Redacted(), status)
 	}
-	return about, err
+	if err != nil {
+		return nil, err
+	}
+	endpoint, _ := about["token_endpoint"].(string)
+	switch at, err := url.Parse(endpoint); {
+	case err != nil || at.Host == "":
+		return nil, fmt.Errorf("%s names no token_endpoint", request.URL.Redacted())
+	case dropsTLS(request.URL, at):
+		return nil, fmt.Errorf("%s names the token_endpoint %s, and the client secret is not sent without TLS", request.URL.Redacted(), at.Redacted())
+	}
+	return about, nil
 }
 
 // userGrants are the grants that prove a user's login at the issuer. The proxy itself requires no login, so with client_credentials it would
