@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
 	"sync"
+	"unicode/utf8"
 )
 
 // Symbol is an atom that was parsed.
@@ -70,13 +72,13 @@ func (p *termParser) term() (any, error) {
 	case rest[0] == '[':
 		return p.items(']')
 	case rest[0] == '"':
-		return p.quoted('"')
+		return p.quoted('"', utf8.AppendRune)
 	case rest[0] == '\'':
-		name, err := p.quoted('\'')
+		name, err := p.quoted('\'', utf8.AppendRune)
 		return Symbol(name), err
 	case strings.HasPrefix(rest, `<<"`):
 		p.at += 2
-		text, err := p.quoted('"')
+		text, err := p.quoted('"', appendLowByte)
 		if err == nil && !strings.HasPrefix(p.text[p.at:], ">>") {
 			return nil, errors.New("this binary does not end in >>")
 		}
@@ -133,22 +135,60 @@ func (p *termParser) items(closing byte) (items []any, err error) {
 	}
 }
 
-// escapes are the backslash escapes. Any other escaped character stands for itself.
-var escapes = map[byte]byte{'n': '\n', 't': '\t', 'r': '\r', 's': ' '}
-
-func (p *termParser) quoted(quote byte) (string, error) {
-	var out strings.Builder
+// quoted reads a text between quotes. Like the text around it, an escaped character up to 255 is one byte. A greater one is added by wide.
+func (p *termParser) quoted(quote byte, wide func([]byte, rune) []byte) (string, error) {
+	var out []byte
 	for i := p.at + 1; i < len(p.text); i++ {
-		switch b := p.text[i]; {
-		case b == quote:
+		c := rune(p.text[i])
+		if c == rune(quote) {
 			p.at = i + 1
-			return out.String(), nil
-		case b == '\\' && i+1 < len(p.text):
-			i++
-			out.WriteByte(cmp.Or(escapes[p.text[i]], p.text[i]))
-		default:
-			out.WriteByte(b)
+			return string(out), nil
+		}
+		if c == '\\' && i+1 < len(p.text) {
+			var size int
+			if c, size = unescape(p.text[i+1:]); size == 0 {
+				p.at = i
+				return "", errors.New("this escape is no character")
+			}
+			i += size
+		}
+		if c > math.MaxUint8 {
+			out = wide(out, c)
+		} else {
+			out = appendLowByte(out, c)
 		}
 	}
 	return "", errors.New("this text does not end")
+}
+
+// appendLowByte adds what a binary keeps of a character.
+func appendLowByte(out []byte, c rune) []byte { return append(out, byte(c)) }
+
+// escapes are the escapes of one letter. Any other escaped character stands for itself, unless it begins a code.
+var escapes = map[byte]byte{'b': '\b', 'd': 0x7f, 'e': 0x1b, 'f': '\f', 'n': '\n', 'r': '\r', 's': ' ', 't': '\t', 'v': '\v'}
+
+// code matches the escapes that give a character's code: in octal, in hexadecimal, or as a control character.
+var code = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:[0-7]{1,3}|x[[:xdigit:]]{2}|x\{[[:xdigit:]]+\}|\^[?-_a-z])`)
+})
+
+// unescape returns the character that the text after a backslash begins with, and the length of its escape: 0 if that is invalid.
+func unescape(text string) (c rune, size int) {
+	if !strings.ContainsRune("01234567x^", rune(text[0])) {
+		return rune(cmp.Or(escapes[text[0]], text[0])), 1
+	}
+	escape, base := code().FindString(text), 8
+	switch {
+	case escape == "^?":
+		return 0x7f, len(escape)
+	case strings.HasPrefix(escape, "^"):
+		return rune(escape[1] & 0x1f), len(escape)
+	case strings.HasPrefix(escape, "x"):
+		base = 16
+	}
+	n, err := strconv.ParseInt(strings.Trim(escape, "x{}"), base, 32)
+	if err != nil || !utf8.ValidRune(rune(n)) {
+		return 0, 0
+	}
+	return rune(n), len(escape)
 }

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"unicode"
 )
 
 func TestParse(t *testing.T) {
@@ -20,6 +21,30 @@ func TestParse(t *testing.T) {
 	} {
 		if got, err := Parse(text, 100); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %#v, %v; want %#v", text, got, err, want)
+		}
+	}
+}
+
+// TestEscapes: the values are those of Erlang's scanner.
+func TestEscapes(t *testing.T) {
+	for text, want := range map[string]any{
+		`"\b\d\e\f\n\r\s\t\v"`:  "\b\x7f\x1b\f\n\r \t\v",
+		`"\0\2C\1011\8"`:        "\x00\x02CA18",
+		`"\x41b\x{41}\x{20AC}"`: "AbA€",
+		`"\777"`:                "ǿ",
+		`<<"\303\xa4">>`:        "ä",
+		`<<"\x{20ac}">>`:        "\xac",
+		`'\^a\^Z\^@\^?'`:        Symbol("\x01\x1a\x00\x7f"),
+		`"\,\ä\\d\\x"`:          `,ä\d\x`,
+		"\"\\\n\"":              "\n",
+	} {
+		if got, err := Parse(text, 1); err != nil || got != want {
+			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
+		}
+	}
+	for _, text := range []string{`"\x4"`, `"\xg0"`, `"\x{}"`, `"\x{41"`, `"\x{d800}"`, `"\x{110000}"`, `"\x{100000041}"`, `"\^1"`, `"\`} {
+		if got, err := Parse(text, 1); err == nil {
+			t.Errorf("%s is read as %q", text, got)
 		}
 	}
 }
@@ -45,10 +70,11 @@ func TestParseSaysWhereATermIsWrong(t *testing.T) {
 // FuzzParse parses any text, and reads back what this package writes of it.
 func FuzzParse(f *testing.F) {
 	f.Add(`{'and',[<<"a\"">>,"b"],-1.5E3} % c`)
+	f.Add("a\n\x001\x7f")
 	f.Fuzz(func(t *testing.T, text string) {
 		_, _ = Parse(text, 100)
-		if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
-			return // written with escapes that neither queries nor selectors use
+		if strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
+			return // Parse reads bytes, and these are written as characters
 		}
 		written := "{" + Atom(text) + "," + quote(text, '"') + "}."
 		if got, err := Parse(written, 100); err != nil || !reflect.DeepEqual(got, Tuple{Symbol(text), text}) {
