@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"strconv"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -15,9 +16,9 @@ func tokenRegexp(text string) func() *regexp.Regexp {
 }
 
 var (
-	escapeForm = tokenRegexp(`\\(?:[pPx]\{[^}]*\}|[pPc].|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|0[0-7]{0,2}|(?s:.))`)
+	escapeForm = tokenRegexp(`\\(?:[pPx]\{[^}]*\}|[pPc].|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-7]{1,3}|(?s:.))`)
 	classForm  = tokenRegexp(`\[\^?\]?`)
-	memberForm = tokenRegexp(`\[:\^?[a-z]+:\]|\\u[[:xdigit:]]{4}|\\c?(?s:.)|[^\]]`)
+	memberForm = tokenRegexp(`\[:\^?[a-z]+:\]|\\[0-7]{1,3}|\\u[[:xdigit:]]{4}|\\c?(?s:.)|[^\]]`)
 )
 
 const (
@@ -64,6 +65,9 @@ func translate(by map[string]string, text string) string {
 	}
 	if letter, control := strings.CutPrefix(text, `\c`); control && len(letter) == 1 {
 		return fmt.Sprintf(`\x%02x`, strings.ToUpper(letter)[0]^0x40)
+	}
+	if number, err := strconv.ParseUint(text[1:], 8, 9); err == nil && text[0] == '\\' { // Go's parser does not take \1 to \7
+		return fmt.Sprintf(`\x{%x}`, number)
 	}
 	if number, is := strings.CutPrefix(text, `\u`); is && number != "" { // not PCRE syntax, but the first release accepted and stored it
 		return `\x{` + number + `}`

@@ -64,6 +64,11 @@ func TestWhatPatternsMean(t *testing.T) {
 		`a(*:m)ab(*SKIP:m)x|abc`:             "aabc|aabd",
 		`^a(b(*ACCEPT)|c)d`:                  "ab acd|ac",
 		`(*UTF)^\X\C(?C1)\ci[\cI]$`:          "e\u0301x\t\t|exx\t\t",
+		`^(?!b)\141\0561\55$`:                "a.1-|b.1- 141",
+		`^(?=.)(a)\11\1$`:                    "a\ta|aa1a",
+		`^(?=.)[\1\141-\143]+$`:              "\x01ac|1 d",
+		`^(?=.)\18$`:                         "\x018|18",
+		`^(?=.)()()()()()()()()()(a)\10$`:    "aa|a\b",
 		`^(?<first>a)(?=b)`:                  "ab|a",
 		`^(` + strings.Repeat("ab|", 300) + `(c{200}))$`: "ab|b",
 	} {
@@ -88,7 +93,7 @@ func TestWhatPatternsMean(t *testing.T) {
 
 func TestPatternsThatNobodyCanRead(t *testing.T) {
 	for _, pattern := range []string{
-		"(?=a", "(?=a))", "(?!*)", `(?=a)\2`, `(a)\2`, `(?&b)(?<a>x)`, `(a)(?(1)a|b|c)`, `(*CUT)a`, `(?=a)(?:(?:(?:){9999}){9999}){9999}`, `(?=a)[b`, `(?=a)\`, "(?(1)a|b)", "a(?#b", "(?<=", "(?=a){2,1}b{3,2}",
+		"(?=a", "(?=a))", "(?!*)", `(?=a)\2`, `(a)\2`, `(?=a)\81`, `(?&b)(?<a>x)`, `(a)(?(1)a|b|c)`, `(*CUT)a`, `(?=a)(?:(?:(?:){9999}){9999}){9999}`, `(?=a)[b`, `(?=a)\`, "(?(1)a|b)", "a(?#b", "(?<=", "(?=a){2,1}b{3,2}",
 		strings.Repeat("(?=", 1e6), strings.Repeat("(", 40) + "a" + strings.Repeat("++)", 40), strings.Repeat("(?=a)", 1e5),
 	} {
 		if p, err := Compile(pattern); err == nil {

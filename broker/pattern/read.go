@@ -98,6 +98,7 @@ func (r *reader) branches(reset bool) (list []part) {
 var (
 	commentForm    = tokenRegexp(`\(\?[#C][^)]*\)|\\Q\\E|\\E`) // and callouts, which do nothing in RabbitMQ
 	spaceForm      = tokenRegexp(`[\s\v]+|#.*`)
+	numberForm     = tokenRegexp(`\\([1-7]\d+)`)
 	quantifierForm = tokenRegexp(`[*+?]|\{(\d+,?\d*|,\d+)\}`)
 )
 
@@ -115,6 +116,9 @@ func (r *reader) item() part {
 	if q := r.token(quantifierForm); q != nil {
 		return r.refuse(syntax.ErrMissingRepeatArgument, q[0])
 	}
+	if r.beginsOctal() {
+		return r.atom()
+	}
 	if found := r.token(referenceForm); found != nil {
 		return r.refer(opReference, strings.Join(found[1:], ""))
 	}
@@ -125,6 +129,16 @@ func (r *reader) item() part {
 		return r.group()
 	}
 	return r.atom()
+}
+
+// beginsOctal reports whether a character in octal comes next: a number of several digits that is above those of the groups so far.
+func (r *reader) beginsOctal() bool {
+	found := numberForm().FindStringSubmatch(r.rest)
+	if found == nil {
+		return false
+	}
+	number, _ := strconv.Atoi(found[1]) // one that is too large gives the greatest int
+	return number > r.captures
 }
 
 // quantified reads the quantifier after an item, if there is one.
