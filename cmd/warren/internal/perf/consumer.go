@@ -32,10 +32,6 @@ type consumer struct {
 
 // newConsumer returns once the broker has registered the consumer of its first queue, so that it gets whatever is published afterwards.
 func (t *test) newConsumer(i int) (*consumer, error) {
-	qos := t.qos
-	if t.stream && qos == 0 { // reading a stream requires a prefetch count
-		qos = streamQoS
-	}
 	queues := t.plan.queues // all of a list, as in PerfTest
 	if t.pattern != "" {
 		queues = []string{t.plan.queueOf(i)}
@@ -44,10 +40,10 @@ func (t *test) newConsumer(i int) (*consumer, error) {
 		if t.polling {
 			return nil
 		}
-		if qos > 0 {
+		if qos := t.prefetch(); qos > 0 {
 			_, err = c.Call(channel, &protocol.BasicQos{PrefetchCount: uint16(qos)})
 		}
-		consume := protocol.BasicConsume{Queue: queues[0], NoAck: t.autoAck && !t.stream, Arguments: t.consumerArguments()}
+		consume := protocol.BasicConsume{Queue: queues[0], NoAck: !t.acknowledges(), Arguments: t.consumerArguments()}
 		if err == nil {
 			_, err = c.Call(channel, &consume)
 		}
@@ -82,6 +78,17 @@ func (c *consumer) poll() {
 
 // streamQoS is the default prefetch count of readers of streams.
 const streamQoS = 200
+
+// prefetch returns the consumers' prefetch count. Reading a stream requires one.
+func (o *options) prefetch() int {
+	if o.stream {
+		return cmp.Or(o.qos, streamQoS)
+	}
+	return o.qos
+}
+
+// acknowledges reports whether consumers acknowledge. Reading a stream requires that too.
+func (o *options) acknowledges() bool { return !o.autoAck || o.stream }
 
 // run receives until it has its number of messages, or ctx ends.
 func (c *consumer) run(ctx context.Context) error {
@@ -230,7 +237,7 @@ func (c *consumer) received() {
 	if took := max(c.came, c.free) - c.sent; took > -time.Second.Nanoseconds() && took < dayOld { // otherwise it is not from a load
 		record(c.meter.delivery, took)
 	}
-	if c.autoAck && !c.stream || c.count%uint64(c.ackEvery) != 0 && c.count != c.cmessages {
+	if !c.acknowledges() || c.count%uint64(c.ackEvery) != 0 && c.count != c.cmessages {
 		return
 	}
 	if c.nack {

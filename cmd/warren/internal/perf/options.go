@@ -157,8 +157,8 @@ func (o *options) checkAcks() error {
 		return errors.New("--multi-ack-every: at least 1")
 	case o.qos < 0 || o.qos > 65535:
 		return errors.New("--qos: 0 to 65535")
-	case o.qos > 0 && o.qos < o.ackEvery && !o.autoAck:
-		return fmt.Errorf("--qos %d is less than --multi-ack-every %d: consumers would wait for ever", o.qos, o.ackEvery)
+	case o.prefetch() > 0 && o.prefetch() < o.ackEvery && o.acknowledges():
+		return fmt.Errorf("--qos %d is less than --multi-ack-every %d: consumers would wait for ever", o.prefetch(), o.ackEvery)
 	case o.nack && o.autoAck:
 		return errors.New("--nack and --autoack: a message without an acknowledgement cannot be refused")
 	}

@@ -39,6 +39,18 @@ func TestValuesTakeTurns(t *testing.T) {
 	}
 }
 
+// TestConsumersThatWouldStallAreRefused: those of streams acknowledge even with -a, and always have a prefetch count.
+func TestConsumersThatWouldStallAreRefused(t *testing.T) {
+	for args, stalls := range map[string]bool{
+		"-q 10 -A 11": true, "-sq -A 201": true, "-sq -a -q 10 -A 11": true,
+		"-q 10 -A 10": false, "-A 201": false, "-sq -A 200": false, "-a -q 10 -A 11": false, "-sq -q 500 -A 500": false,
+	} {
+		if _, err := parse(strings.Fields(args)); (err != nil) != stalls {
+			t.Errorf("%s: %v", args, err)
+		}
+	}
+}
+
 func TestAMalformedURIDoesNotShowItsPassword(t *testing.T) {
 	if _, err := parse([]string{"-h", "amqp://guest:canary%zz@127.0.0.1"}); err == nil || strings.Contains(err.Error(), "canary") {
 		t.Errorf("%v", err)
