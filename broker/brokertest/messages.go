@@ -14,13 +14,14 @@ type Message struct {
 	State       string // "ready", "unacked", or "delayed" until a retry
 	Exchange    string
 	RoutingKey  string
-	Headers     map[string]any // numbers are float64
+	Headers     map[string]any // as in the HTTP API: numbers and timestamps are float64, and a void value is "undefined"
 	Body        []byte
-	Redelivered bool // its next delivery has the redelivered flag
+	Redelivered bool // the flag of its next delivery; if it is unacked, that of its last one
 }
 
 // Messages returns the messages of a queue in the initial vhost, oldest first, including those that are delivered but not acknowledged. It
-// removes none, and consumers are unaffected.
+// removes none, and consumers are unaffected. An ack, a nack or a publish without a confirm may not have reached the broker yet: first wait
+// for the answer to a later request on its channel, such as a passive declaration of the queue.
 func (b *Broker) Messages(queue string) (all []Message) {
 	b.t.Helper()
 	for from := ""; ; {
