@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/redact"
 	"github.com/warrenmq/warren/cmd/warren/internal/amqpurl"
 )
 
@@ -105,7 +106,7 @@ func (t *test) command() (words []string) {
 		for _, uri := range t.uris {
 			word = strings.ReplaceAll(word, uri, amqpurl.Redacted(uri))
 		}
-		words = append(words, word)
+		words = append(words, redact.URLs(word)) // a URI that a later flag overrides is not in uris
 	}
 	return words
 }

@@ -8,6 +8,25 @@ import (
 	"testing"
 )
 
+// TestAReportHoldsNoPassword, not even that of a URI which another flag overrides.
+func TestAReportHoldsNoPassword(t *testing.T) {
+	own := os.Args
+	defer func() { os.Args = own }()
+	for _, args := range []string{
+		"-h amqp://a:canary@one", "--uri=amqp://a@b:canary@one", "-H amqp://a:canary@one,amqp://b:canary@two",
+		"-h amqp://a:canary@one -H amqp://two", "-h amqp://a:canary@one -h amqp://two",
+	} {
+		os.Args = strings.Fields(args)
+		o, err := parse(os.Args)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join((&test{options: o}).command(), " "); strings.Contains(got, "canary") || !strings.Contains(got, "@one") {
+			t.Errorf("%s is reported as %s", args, got)
+		}
+	}
+}
+
 // TestAReportThatCannotBeWrittenPreventsTheRun: no broker is asked, since the address has none.
 func TestAReportThatCannotBeWrittenPreventsTheRun(t *testing.T) {
 	t.Chdir(t.TempDir())
