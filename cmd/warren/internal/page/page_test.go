@@ -97,6 +97,36 @@ func TestASessionHoldsOnEveryNode(t *testing.T) {
 	}
 }
 
+func TestASessionFromTLSIsNotSentWithout(t *testing.T) {
+	for origin, forwarded := range map[string]string{"https://broker": "", "http://broker": "https"} {
+		r, w := httptest.NewRequest("POST", origin+sessionPath, strings.NewReader(`{"user":"ann","password":"pass:word"}`)), httptest.NewRecorder()
+		r.Header.Set(Asked, "1")
+		r.Header.Set("X-Forwarded-Proto", forwarded)
+		newNode(1).handler.ServeHTTP(w, r)
+		if session := w.Result().Cookies(); len(session) != 1 || !session[0].Secure {
+			t.Errorf("%s: %v", origin, session)
+		}
+	}
+}
+
+func TestASessionHidesTheLengthOfItsPassword(t *testing.T) {
+	p := newNode(1).handler.(*Page)
+	if short, long := p.seal(&credentials{Password: "x"}), p.seal(&credentials{Password: strings.Repeat("x", 64)}); len(short) != len(long) {
+		t.Errorf("%d and %d bytes", len(short), len(long))
+	}
+}
+
+func TestASessionDoesNotReplaceARequestsOwnCredentials(t *testing.T) {
+	n := newNode(1)
+	r, w := httptest.NewRequest("GET", "http://broker:15672/api/overview", http.NoBody), httptest.NewRecorder()
+	r.AddCookie(n.ask("POST", sessionPath, `{"user":"ann","password":"pass:word"}`, true, nil).Cookies()[0])
+	r.Header.Set(Asked, "1")
+	r.SetBasicAuth("bob", "wrong")
+	if n.handler.ServeHTTP(w, r); w.Code != http.StatusUnauthorized {
+		t.Error(w.Code)
+	}
+}
+
 func TestWhoIsNotLetIn(t *testing.T) {
 	n := newNode(1)
 	for body, code := range map[string]int{`{"user":"ann","password":"x"}`: 401, `{}`: 401, `[`: 400, `{"user":"` + strings.Repeat("x", logInMax): 400} {
