@@ -7,7 +7,7 @@ import (
 )
 
 // credentials matches the user and password after a URL's scheme. It also matches URLs that do not parse, since those end up in error messages.
-var credentials = regexp.MustCompile(`^([^/?#@:\s]*):\S*@`)
+var credentials = regexp.MustCompile(`^([^/?#:\s]*):\S*@`)
 
 // URLs masks the passwords of the URLs in a text.
 func URLs(text string) string {
