@@ -324,6 +324,7 @@ func TestThousandsOfQueuesDeadLetterAgainAndAgain(t *testing.T) {
 	}
 	c.consume(1, protocol.BasicConsume{Queue: "dead", NoAck: true})
 	for first := 0; first < rounds*queues; first += atOnce {
+		c.wait(patience) // for each burst: all of them take as long on a busy machine
 		due := map[string]bool{}
 		for i := first; i < first+atOnce; i++ {
 			c.publish(1, message{key: fmt.Sprint(i % queues), body: fmt.Sprint(i)})
