@@ -137,22 +137,30 @@ func (a *applier) freeSpace() {
 	if a.bare {
 		dead -= a.deadLeft
 	}
-	if a.compacting() || dead < cheapBytes || !a.snapshotIsCurrent() && dead < a.state {
-		return
+	switch {
+	case a.compacting():
+	case dead >= cheapBytes && (a.snapshotIsCurrent() || dead >= a.state):
+		a.short = true
+		a.compactNow()
+	case a.bare:
+		a.member.worker.call(a.member.freeRetained)
 	}
-	a.short = true
-	a.compactNow()
 }
 
 // compactNow begins a compaction, although no entry has made one due.
 func (a *applier) compactNow() {
 	if a.snapshotIsCurrent() {
-		head, held := a.head, a.updateRetention()
-		a.writing, a.deadSeen = true, a.segments.Dead()
-		a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
+		a.compactAgain(a.segments.Dead())
 		return
 	}
 	a.snapshot(nil)
+}
+
+// compactAgain begins another compaction up to the newest snapshot, which covers so many dead bytes.
+func (a *applier) compactAgain(dead int64) {
+	head, held := a.head, a.updateRetention()
+	a.writing, a.deadSeen = true, dead
+	a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
 }
 
 // snapshot writes the machine's state, and compacts what it covers once it is on the disk.
@@ -212,11 +220,10 @@ func (m *member) snapshotWritten(head *entries.Head, held retention) {
 	a := m.applier
 	upTo := uint64(0)
 	if head.Generation == m.entries.Generation() {
-		m.log.head, m.trail = head, held.trail
+		m.log.head, m.retained = head, held
 		a.progress.snapshot.Store(head.Index)
 		upTo = m.compactionLimit(head.Index, held)
-		if err := m.log.compact(upTo); err != nil {
-			m.damaged(err)
+		if m.log.compact(upTo) != nil { // it has reported any damage, and raft still reads the entries
 			upTo = 0
 		}
 	}
@@ -225,9 +232,7 @@ func (m *member) snapshotWritten(head *entries.Head, held retention) {
 			return // replaced by a snapshot from another member
 		}
 		a.writing = false
-		if !a.installing {
-			a.compact(upTo)
-		}
+		a.compact(upTo)
 	})
 }
 
@@ -286,7 +291,7 @@ func (a *applier) packRound(index uint64, in *entries.Store) {
 		a.bare = a.short && len(a.sparse) == 0
 		a.sparse, a.packing, a.short = nil, false, false
 		a.reclaim()
-		if !a.ending && a.muchHasDied() { // meanwhile, and no further entry may come to have it freed
+		if !a.ending && a.snapshotDue() { // no further entry may come to have it taken
 			a.snapshot(nil)
 		}
 		return

@@ -131,6 +131,9 @@ func TestNoSnapshotIsWrittenInVain(t *testing.T) {
 		*flag = true
 		a.snapshotWanted()
 		a.freeSpace()
+		if a.since = sinceMax * a.member.host.SnapshotBytes; a.snapshotDue() {
+			t.Error("another is due")
+		}
 		*flag = false
 	}
 	for name, c := range map[string]struct {
@@ -142,6 +145,7 @@ func TestNoSnapshotIsWrittenInVain(t *testing.T) {
 		"little is dead":      {cheapBytes / 2, (*applier).freeSpace, 0},
 		"one is written":      {cheapBytes, func(a *applier) { busy(&a.writing, a) }, 0},
 		"entries are packed":  {cheapBytes, func(a *applier) { busy(&a.packing, a) }, 0},
+		"one is installed":    {cheapBytes, func(a *applier) { busy(&a.installing, a) }, 0},
 		"nothing has changed": {1, func(a *applier) { a.snapshot(nil); a.snapshot(nil) }, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -220,4 +224,23 @@ func TestAClosedMemberDoesNotWaitForRaft(t *testing.T) {
 		})
 		synctest.Wait()
 	})
+}
+
+// TestNothingIsRemovedThatRaftStillReads: its log cannot begin behind an entry whose term is unreadable.
+func TestNothingIsRemovedThatRaftStillReads(t *testing.T) {
+	p := staged(t, neverDue)
+	a := p.stage.actors[2]
+	m, first := a.member, a.member.log.last+1
+	p.write(1, 512<<10) // a segment by itself, which dies
+	p.writeMany(scribeKeeps)
+	limit := m.log.last - 1
+	m.log.recent, m.log.bytes = nil, 0
+	p.spoil(a, limit)
+	m.applier.marks = []mark{{limit, m.applier.total}}
+	m.replicated.Store(limit)
+	m.applier.do(m.applier.snapshotWanted)
+	must(t, p.stage.settle())
+	if _, err := m.log.Entries(first, limit, 1<<30); err != nil || m.log.head == nil || !m.unfit() {
+		t.Errorf("%v; snapshot: %v; damage: %v", err, m.log.head, m.Damage())
+	}
 }

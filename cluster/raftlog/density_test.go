@@ -55,6 +55,7 @@ type burstLog struct {
 	applied  chan struct{}
 	state    []byte // of its snapshots
 	written  int    // by all of them
+	walks    int    // calls of Live
 }
 
 func (*burstLog) Lead(bool)               {}
@@ -79,6 +80,7 @@ func (m *burstLog) Apply(list []oplog.Entry) {
 }
 
 func (m *burstLog) Live(from, to uint64, visit func(oplog.Span)) {
+	m.walks++
 	for _, s := range m.messages {
 		if s.Length > 0 && from <= s.Index && s.Index < to {
 			visit(s)

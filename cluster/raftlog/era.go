@@ -59,9 +59,10 @@ func (h *Host) Advance(group, era uint64, keep bool, first []uint64) (advanced b
 	}
 	s.SetEra(b, era)
 	h.Store.CommitAndWait(b)
-	what := "what this node had of the group is given up: the group has begun anew without it"
-	if keep {
-		what = "the group begins anew with what this node has: it is the only member now"
+	what := "the group begins anew with what this node has: it is the only member now"
+	if !keep {
+		what = "what this node had of the group is given up: the group has begun anew without it"
+		h.reclaimDropped(group)
 	}
 	h.Logger.Warn().Uint64("group", group).Uint64("era", era).Uints64("first", first).Msg(what)
 	return true, nil

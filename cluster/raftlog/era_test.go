@@ -182,3 +182,17 @@ func TestACopyIsAGroupOfItsOwn(t *testing.T) {
 		}
 	}
 }
+
+// TestACopyOfAnEarlierEraCountsAsGarbage: the store reclaims only what exceeds the bytes that are held.
+func TestACopyOfAnEarlierEraCountsAsGarbage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBursts(t, 1, Options{})
+		must(t, b.log.Close())
+		for era, keep := range []bool{true, false} {
+			_, err := b.node.host.Advance(1, uint64(era+1), keep, nil)
+			if held := b.node.host.HeldBytes(); err != nil || (held > 0) != keep {
+				t.Errorf("kept: %v, and %d bytes are held: %v", keep, held, err)
+			}
+		}
+	})
+}

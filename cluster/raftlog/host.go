@@ -178,9 +178,12 @@ func (h *Host) Drop(group uint64) error {
 		s.SetHardState(b, entries.HardState{Term: firstTerm})
 	}
 	h.Store.CommitAndWait(b)
-	h.Store.Reclaim(h.held.Add(-h.heldBy(group).Swap(0)))
+	h.reclaimDropped(group)
 	return nil
 }
+
+// reclaimDropped has the store reclaim the space of a dropped copy.
+func (h *Host) reclaimDropped(group uint64) { h.Store.Reclaim(h.held.Add(-h.heldBy(group).Swap(0))) }
 
 func (h *Host) forget(group uint64, left bool) {
 	h.mu.Lock()

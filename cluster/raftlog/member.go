@@ -57,7 +57,7 @@ type member struct {
 	since         uint64 // tick at which it became leader, or stepped down
 	time          logTime
 	probe         latencyProbe
-	trail         uint64            // followers may have compacted the entries up to here
+	retained      retention         // of the last compaction; followers may have compacted the entries up to its trail
 	replicated    atomic.Uint64     // every member has the entries up to here, as far as this one knows
 	incoming      *incoming         // the snapshot that was offered to raft
 	wantVoters    []uint64          // target set of voters; nil: not set

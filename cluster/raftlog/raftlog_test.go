@@ -341,27 +341,6 @@ func TestABacklogDoesNotPinWhatIsDead(t *testing.T) {
 	n.stop()
 }
 
-// TestSpaceIsFreedWithoutNewLog: settling takes few bytes, and frees many.
-func TestSpaceIsFreedWithoutNewLog(t *testing.T) {
-	n := start(t, vfs.NewMem(), Options{SnapshotBytes: 64 << 20, GarbageBytes: 1 << 20})
-	m := n.notes(1)
-	const count = 100
-	for i := range count {
-		propose(t, m.log, 1, uint64(i+1), strings.Repeat("x", 100_000))
-	}
-	m.wait(count)
-	m.forget(t, count-1)
-	propose(t, m.log, 1, count+1, "a-little-more")
-	m.wait(count + 1)
-	for {
-		_, held, live := n.account(1)
-		if held < live+2<<20 {
-			break
-		}
-	}
-	n.stop()
-}
-
 // TestADamagedGroupRefuses, names what is damaged, and others serve.
 func TestADamagedGroupRefuses(t *testing.T) {
 	fs := vfs.NewMem()

@@ -222,11 +222,9 @@ func (a *applier) install(in *incoming) {
 		a.member.host.Fatal(fmt.Errorf("group %d: what another member has sent cannot be restored: %w", a.member.group, err))
 		return
 	}
-	a.conf = conf
+	a.conf, a.compaction = conf, compaction{ending: a.ending, base: a.base, reported: a.reported, postponed: a.postponed}
 	a.startFrom(head)
 	a.recountLive(head)
-	a.state, a.sparse, a.marks = 0, nil, nil
-	a.writing, a.packing, a.installing = false, false, false
 	a.member.host.discard(old)
 	in.done <- nil
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // behindASnapshot returns a play in which a snapshot is on its way to the third member, and the bytes of that stream.
@@ -134,5 +136,17 @@ func TestALeaderKnowsForHowLongSnapshotsHaveFailed(t *testing.T) {
 		if slices.ContainsFunc(peers, func(p Peer) bool { return p.Failing > 0 }) != (i == 1) {
 			t.Errorf("after stream %d: %+v", i, peers)
 		}
+	}
+}
+
+// TestAReceivedCopyIsFreedLikeAnyOther, however many dead bytes had to stay in the one that it replaces.
+func TestAReceivedCopyIsFreedLikeAnyOther(t *testing.T) {
+	p, a, _ := behindASnapshot(t)
+	applier := a.member.applier
+	applier.deadLeft, applier.bare, a.host.GarbageBytes = 1<<30, true, 1
+	must(t, p.stage.carryStream(1, 3, 1<<30))
+	a.machine.Live(0, applier.index+1, func(s oplog.Span) { a.member.Account(s.Index, -int64(s.Length)) })
+	if !applier.snapshotDue() {
+		t.Errorf("%d bytes stay, and none of them live", applier.segments.Bytes)
 	}
 }

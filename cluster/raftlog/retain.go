@@ -88,6 +88,18 @@ func (m *member) compactionLimit(index uint64, held retention) uint64 {
 	return upTo
 }
 
+// freeRetained compacts again if the members no longer lack what was retained for them while the disk was short of space. owner: worker
+func (m *member) freeRetained() {
+	if a := m.applier; m.compactionLimit(m.log.head.Index, m.retained) > m.log.compacted.index {
+		a.do(func() {
+			if !a.compacting() {
+				a.short = true
+				a.compactAgain(a.deadLeft)
+			}
+		})
+	}
+}
+
 // tellReplicated adds to a leader's append the index up to which every member has the log, in a field that raft ignores there. Followers
 // need not retain those entries. A wrong index would cost a member a snapshot, and no data: only what a snapshot covers is compacted.
 func (m *member) tellReplicated(message *raftpb.Message) {
@@ -122,5 +134,5 @@ func (m *member) keepsFor(pr *tracker.Progress) bool { return reached(pr) >= m.l
 // snapshot has passed its position.
 func (m *member) needsKept(pr *tracker.Progress) bool {
 	passed := pr.State != tracker.StateReplicate && m.log.head != nil && reached(pr) < m.log.head.Index
-	return m.keepsFor(pr) && (passed || reached(pr) < m.trail)
+	return m.keepsFor(pr) && (passed || reached(pr) < m.retained.trail)
 }

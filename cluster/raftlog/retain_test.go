@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -156,14 +159,79 @@ func TestAFullDiskEndsWhatIsKeptForOthers(t *testing.T) {
 	b.returns(1)
 }
 
-// TestALongTransferIsTheOnlyOne: what is written while it lasts is kept, or each transfer would be followed by another.
+// TestALongTransferIsTheOnlyOne: what is written while it lasts is kept, or each transfer would be followed by another. That holds also if
+// the member answers no heartbeats meanwhile.
 func TestALongTransferIsTheOnlyOne(t *testing.T) {
-	b := newBacklog(t, 200, 1000)
-	b.without(100)
-	b.cut([]uint64{3}, false)
-	b.write(150)
-	if !b.stage.isStreaming(1, 3) {
-		t.Fatalf("no state is under way:\n%s", b.status())
+	for _, silent := range []bool{false, true} {
+		b := newBacklog(t, 200, 1000)
+		b.without(100)
+		b.cut([]uint64{3}, false)
+		b.write(electionTicks)
+		b.cut([]uint64{3, 1}, silent)
+		b.write(140)
+		if !b.stage.isStreaming(1, 3) {
+			t.Fatalf("no state is under way:\n%s", b.status())
+		}
+		b.returns(1)
 	}
-	b.returns(1)
+}
+
+// TestWhoDependsOnWhatTheLeaderRetains: another leader would have to send it the whole state.
+func TestWhoDependsOnWhatTheLeaderRetains(t *testing.T) {
+	m := &member{log: &raftLog{head: &entries.Head{Index: 30}}, retained: retention{trail: 20}}
+	m.log.compacted.index = 10
+	for name, c := range map[string]struct {
+		progress tracker.Progress
+		depends  bool
+	}{
+		"followers have what it lacks": {tracker.Progress{State: tracker.StateReplicate, Match: 20}, false},
+		"they may have removed it":     {tracker.Progress{State: tracker.StateReplicate, Match: 19}, true},
+		"a snapshot has passed it":     {tracker.Progress{State: tracker.StateProbe, Next: 30}, true},
+		"no snapshot has passed it":    {tracker.Progress{State: tracker.StateProbe, Next: 31}, false},
+	} {
+		if m.needsKept(&c.progress) != c.depends {
+			t.Errorf("%s: %v", name, !c.depends)
+		}
+	}
+}
+
+// TestAFullDiskFreesWhatAMemberNoLongerLacks: the alarm blocks publishers, so no entry comes that would have it freed. That takes no snapshot.
+func TestAFullDiskFreesWhatAMemberNoLongerLacks(t *testing.T) {
+	seeded(t, 1)
+	b := &backlog{play: ledOnRealFiles(t, Options{}), size: 1}
+	for _, a := range b.stage.actors {
+		a.machine.backlog = scribeKeeps
+	}
+	b.write(scribeKeeps)
+	b.size = 300 << 10
+	b.without(4)
+	leader := b.stage.actors[1]
+	alarm := func() int64 {
+		leader.host.FreeSpace()
+		must(t, b.run(1))
+		return leader.host.HeldBytes()
+	}
+	if held := alarm(); held < cheapBytes {
+		t.Fatalf("only %d bytes are kept for the third", held)
+	}
+	a := leader.member.applier
+	head := a.head
+	a.freeSpace()
+	if leader.pass(); a.compacting() {
+		t.Error("it compacts again, and nothing can be freed")
+	}
+	b.size = 1
+	b.write(1)
+	b.cut([]uint64{3}, false)
+	must(t, b.run(electionTicks))
+	a.freeSpace()
+	a.packing = true // meanwhile
+	if leader.pass(); a.writing {
+		t.Fatal("two compactions run at once")
+	}
+	a.packing = false
+	if held := alarm(); held > cheapBytes/16 || a.head != head {
+		t.Errorf("%d bytes are held; the snapshot is the same: %v", held, a.head == head)
+	}
+	b.returns(0)
 }

@@ -112,27 +112,30 @@ func TestPackingDoesNotFillTheDisk(t *testing.T) {
 	}
 }
 
-// TestGroupsDoNotPackIntoTheSameRoom: a disk alarm starts them all at once, and the free space shows no copy before it is written.
+// TestGroupsDoNotPackIntoTheSameRoom: a disk alarm starts them all at once, and the free space shows no copy before it is written. With room
+// for all, none waits for the reads of another.
 func TestGroupsDoNotPackIntoTheSameRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, first, disk := fillHalves(t, 30<<20, Options{})
-		defer n.stop()
-		var copying atomic.Int32
-		read := make(chan struct{})
-		for _, h := range []*halves{first, n.halves(t, 2)} {
-			on(t, h.log, func() { h.asked = func() { copying.Add(1); <-read } })
-		}
-		synctest.Wait()
-		disk.free.Store(disk.free.Load() - n.store.Spare() + 1)
-		n.host.FreeSpace()
-		if time.Sleep(time.Second); copying.Load() != 1 {
-			t.Errorf("%d groups copy at once", copying.Load())
-		}
-		close(read)
-		if time.Sleep(5 * time.Second); n.host.HeldBytes() > 2*halvesBytes*5/8 {
-			t.Errorf("%d of %d bytes are held, and half of them live", n.host.HeldBytes(), 2*halvesBytes)
-		}
-	})
+	for spare, atOnce := range map[uint64]int32{1: 1, 1 << 30: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			n, first, disk := fillHalves(t, 30<<20, Options{})
+			defer n.stop()
+			var copying atomic.Int32
+			read := make(chan struct{})
+			for _, h := range []*halves{first, n.halves(t, 2)} {
+				on(t, h.log, func() { h.asked = func() { copying.Add(1); <-read } })
+			}
+			synctest.Wait()
+			disk.free.Store(disk.free.Load() - n.store.Spare() + spare)
+			n.host.FreeSpace()
+			if time.Sleep(time.Second); copying.Load() != atOnce {
+				t.Errorf("%d groups copy at once into %d bytes", copying.Load(), spare)
+			}
+			close(read)
+			if time.Sleep(5 * time.Second); n.host.HeldBytes() > 2*halvesBytes*5/8 {
+				t.Errorf("%d of %d bytes are held, and half of them live", n.host.HeldBytes(), 2*halvesBytes)
+			}
+		})
+	}
 }
 
 // TestWhatIsDeadIsFreedWhenAskedFor, though it is less than may lie on the disk, and also if there was no room at first.
@@ -246,6 +249,22 @@ func TestAGroupServesWhileRoomIsMade(t *testing.T) {
 		close(tables)
 		if synctest.Wait(); n.host.HeldBytes() > halvesBytes*5/8 {
 			t.Errorf("%d of %d bytes are held, and half of them live", n.host.HeldBytes(), halvesBytes)
+		}
+	})
+}
+
+// TestNoRoomIsMadeUnlessSomethingIsCopied: the group would take no snapshot until the whole store is compacted.
+func TestNoRoomIsMadeUnlessSomethingIsCopied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, h, disk := fillHalves(t, 30<<20, Options{})
+		defer n.stop()
+		synctest.Wait()
+		a, tables := h.log.(*member).applier, make(chan struct{})
+		defer close(tables)
+		disk.tables.Store(&tables)
+		on(t, h.log, a.compactNow)
+		if synctest.Wait(); a.compacting() || !n.store.ShortOfRoom() {
+			t.Errorf("it waits: %v; room is short: %v", a.compacting(), n.store.ShortOfRoom())
 		}
 	})
 }

@@ -13,7 +13,7 @@ type Segment struct {
 	Bytes       int64
 	live        int64
 	headers     float64 // bytes that its last packing kept beside each live byte; 0 after a start
-	unpackable  bool    // it cannot be packed
+	unpackable  bool    // see Leave
 }
 
 // Live returns how many of the segment's bytes are needed.
@@ -79,7 +79,7 @@ func (s *Segments) Account(index uint64, bytes int64) {
 	if g == nil {
 		bug("entry %d is in no segment, and %d bytes of it are said to be live", index, bytes)
 	}
-	g.live += bytes
+	g.live, g.unpackable = g.live+bytes, false
 	s.Live += bytes
 	if g.live < 0 {
 		bug("entry %d: more bytes released than were live", index)
@@ -185,7 +185,8 @@ func (s *Segments) Packed(first uint64, bytes int64) {
 	g.setOverhead(bytes - g.live)
 }
 
-// Leave records that the segment that begins at first cannot be packed.
+// Leave records that the segment that begins at first cannot be packed. That holds until its live bytes change: the unreadable ones may
+// have died.
 func (s *Segments) Leave(first uint64) {
 	if g := s.find(first); g != nil {
 		g.unpackable = true
