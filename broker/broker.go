@@ -313,7 +313,7 @@ func SessionsOf(nowMs int64) uint64 { return uint64(nowMs) << 20 }
 
 // Raise switches the groups that this node leads to the current format. Call it after the format has been raised.
 func (b *Broker) Raise() {
-	for _, g := range b.groups.listLed() {
+	for _, g := range *b.groups.open.Load() { // a new leader has read the format before it is listed as one
 		g.Raise()
 	}
 }
