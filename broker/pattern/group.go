@@ -8,11 +8,11 @@ import (
 
 // Tokens that may follow an opening parenthesis, and the ways to refer to a group.
 var (
-	lookForm      = tokenRegexp(`\?(<?)([=!])`)
+	lookForm      = tokenRegexp(`\?(<?)([=!])|\*([np]l[ab]|(?:positive|negative)_look(?:ahead|behind)):`)
 	namedForm     = tokenRegexp(`\?P?<(\w+)>|\?'(\w+)'`)
 	flagsForm     = tokenRegexp(`\?(\^?)([imnsxJU]*)(?:-([imnsxJU]*))?([:)])`)
 	conditionForm = tokenRegexp(`([+-]?\w+)\)|<(\w+)>\)|'(\w+)'\)`)
-	referenceForm = tokenRegexp(`\\([1-9]\d*)|\\g(-?\d+)|\\[gk]\{(-?\w+)\}|\\k<(\w+)>|\\k'(\w+)'|\(\?P=(\w+)\)`)
+	referenceForm = tokenRegexp(`\\([1-9]\d*)|\\g([+-]?\d+)|\\[gk]\{(-?\w+)\}|\\k<(\w+)>|\\k'(\w+)'|\(\?P=(\w+)\)`)
 	callForm      = tokenRegexp(`\(\?R\)|\(\?([+-]?\d+)\)|\(\?(?:&|P>)(\w+)\)|\\g<([+-]?\w+)>|\\g'([+-]?\w+)'`)
 )
 
@@ -32,7 +32,7 @@ func (r *reader) group() part {
 		return r.flagged(flags[1] != "", flags[2], flags[3], flags[4] == ":")
 	}
 	switch {
-	case r.take("?>"):
+	case r.take("?>"), r.take("*atomic:"):
 		return r.atomic(r.either(r.body(false)))
 	case r.take("?|"):
 		return r.either(r.body(true))
@@ -92,12 +92,17 @@ func (r *reader) flagged(anew bool, set, unset string, own bool) part {
 	return group
 }
 
-// lookAround reads the rest of a group that began with lookForm. As in PCRE, verbs inside affect the outer search unless it is negative or a condition.
+// lookAround reads the rest of a group that began with lookForm.
 func (r *reader) lookAround(opening []string, condition bool) test {
-	branches, op, negative := r.body(false), opAhead, opening[2] == "!"
-	if opening[1] == "<" {
+	word, op := opening[3], opAhead
+	if opening[1] == "<" || strings.Contains(word, "b") {
 		op = opBehind
 	}
+	return r.look(r.body(false), op, opening[2] == "!" || strings.HasPrefix(word, "n"), condition)
+}
+
+// look returns the test for a look-around. As in PCRE, verbs inside affect the outer search unless it is negative or a condition.
+func (r *reader) look(branches []part, op op, negative, condition bool) test {
 	return func(yes, no int) int {
 		if negative {
 			yes, no = no, yes

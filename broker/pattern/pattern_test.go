@@ -69,7 +69,16 @@ func TestWhatPatternsMean(t *testing.T) {
 		`^(?=.)[\1\141-\143]+$`:              "\x01ac|1 d",
 		`^(?=.)\18$`:                         "\x018|18",
 		`^(?=.)()()()()()()()()()(a)\10$`:    "aa|a\b",
-		`^(?<first>a)(?=b)`:                  "ab|a",
+		`^\o{141}[\o{142}\x9]\x9$`:           "ab\t a\t\t|ab9",
+		`^\p{Xan}\P{Xwd}[\p{L&}_]$`:          "1-a a._|_-a a_a a-1",
+		`^[\p{^Xan}a]\p{Xsp}\p{Xuc}$`:        "-\t@ a\t$|b\t@ -a@ -\ta",
+		`[[:<:]]dlq[[:>:]]`:                  "dlq a.dlq.b|adlq dlq_ a.dlqs",
+		`a[[:<:]]|[[:>:]]b`:                  "|a a. b .b",
+		`^[\H\8][^\V]$`:                      "a\r 8\v|\t\r aa",
+		`^[\Q]^a-c\E\E]+$`:                   "]^ a-c|b E",
+		`^(*nla:amq)(*pla:a)(*atomic:a+)b(*nlb:aab)`:     "ab|amq aab b",
+		`(*negative_lookbehind:x)a(*plb:.a)`:             "ba|xa a",
+		`^(?<first>a)(?=b)`:                              "ab|a",
 		`^(` + strings.Repeat("ab|", 300) + `(c{200}))$`: "ab|b",
 	} {
 		p, err := compileNew(pattern)
@@ -93,7 +102,7 @@ func TestWhatPatternsMean(t *testing.T) {
 
 func TestPatternsThatNobodyCanRead(t *testing.T) {
 	for _, pattern := range []string{
-		"(?=a", "(?=a))", "(?!*)", `(?=a)\2`, `(a)\2`, `(?=a)\81`, `(?&b)(?<a>x)`, `(a)(?(1)a|b|c)`, `(*CUT)a`, `(?=a)(?:(?:(?:){9999}){9999}){9999}`, `(?=a)[b`, `(?=a)\`, "(?(1)a|b)", "a(?#b", "(?<=", "(?=a){2,1}b{3,2}",
+		"(?=a", "(?=a))", "(?!*)", `(?=a)\2`, `(a)\2`, `(?=a)\81`, `(?&b)(?<a>x)`, `(a)(?(1)a|b|c)`, `(*CUT)a`, `\o{9}`, `\o{7777777}`, `[\Qa]`, `\p{Xyz}`, `(?=a)(?:(?:(?:){9999}){9999}){9999}`, `(?=a)[b`, `(?=a)\`, "(?(1)a|b)", "a(?#b", "(?<=", "(?=a){2,1}b{3,2}",
 		strings.Repeat("(?=", 1e6), strings.Repeat("(", 40) + "a" + strings.Repeat("++)", 40), strings.Repeat("(?=a)", 1e5),
 	} {
 		if p, err := Compile(pattern); err == nil {
@@ -231,6 +240,25 @@ func TestTheNeededTextChangesNoAnswer(t *testing.T) {
 			if got := Stored(text).Match(name); got != plain.MatchString(name) {
 				t.Errorf("%s on %q: %t", text, name, got)
 			}
+		}
+	}
+}
+
+// TestAPatternDoesNotGrowWithoutBound: a negated set is written out in hundreds of ranges.
+func TestAPatternDoesNotGrowWithoutBound(t *testing.T) {
+	many := strings.Repeat(`\P{Xan}`, 1000)
+	for _, pattern := range []string{many, "[" + many + "]"} {
+		if _, err := compileNew(pattern); !errors.Is(err, errLarge) {
+			t.Errorf("%.20s: %v", pattern, err)
+		}
+	}
+}
+
+// TestWhatIsNotClosedInBracketsIsReadOnce would take many minutes if each opening searched the rest of the pattern.
+func TestWhatIsNotClosedInBracketsIsReadOnce(t *testing.T) {
+	for _, opening := range []string{`\Q`, `\p{`, `\o{`} {
+		if _, err := compileNew("[" + strings.Repeat(opening, 100_000)); err == nil {
+			t.Errorf("%s is taken", opening)
 		}
 	}
 }
