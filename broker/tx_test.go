@@ -373,3 +373,20 @@ func TestACommitFromSeveralGroupsSettlesOnlyWhatItHasReplaced(t *testing.T) {
 		t.Error("the input is gone")
 	}
 }
+
+// TestATransactionWithTooManyMessages ends its channel as in RabbitMQ 4.3.6. Unroutable messages count, and a commit begins the count anew.
+func TestATransactionWithTooManyMessages(t *testing.T) {
+	c := connect(t, start(t, func(c *broker.Config) { c.Session.TxMessageMax = 2 }))
+	c.transacting(1)
+	q := c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true}).Queue
+	for range 2 {
+		c.publish(1, message{key: q}, message{key: q})
+		c.commit(1)
+	}
+	c.publish(1, message{key: q}, message{key: "nowhere"}, message{key: q})
+	c.wantClose(1, protocol.CodePreconditionFailed, "PRECONDITION_FAILED - transaction has reached the maximum of 2 uncommitted publishes")
+	c.channel(2)
+	if ready, _ := c.count(2, q); ready != 4 {
+		t.Errorf("%d messages, and 4 were committed", ready)
+	}
+}

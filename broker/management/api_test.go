@@ -87,6 +87,18 @@ func TestMethodsAndPaths(t *testing.T) {
 	}
 }
 
+func TestAHiddenAllowHeaderIsOnlyInA405(t *testing.T) {
+	w := newWorld(t)
+	w.HideAllow = true
+	for method, want := range map[string]string{"GET": "", "OPTIONS": "", "POST": "HEAD, GET, OPTIONS"} {
+		out := httptest.NewRecorder()
+		w.ServeHTTP(out, httptest.NewRequest(method, "/api/overview", nil))
+		if got := out.Header().Get("Allow"); got != want {
+			t.Errorf("%s: %d, allows %q", method, out.Code, got)
+		}
+	}
+}
+
 // TestAQueryThatCannotBeRead asks for nothing, on every node.
 func TestAQueryThatCannotBeRead(t *testing.T) {
 	w := newWorld(t)

@@ -140,6 +140,26 @@ func (s *Server) Close() error {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.guarded.ServeHTTP(w, r) }
 
+// routeOf returns the route for a request's method. It answers OPTIONS, and methods that the place lacks, itself; then it returns nil.
+func (s *Server) routeOf(w http.ResponseWriter, r *http.Request, place *api.Place) *api.Route {
+	h := w.Header()
+	h.Set("Allow", place.Allowed())
+	s.Origins.admit(h, r)
+	route, options := place.Route(r.Method), r.Method == http.MethodOptions
+	if route == nil && !options {
+		w.WriteHeader(http.StatusMethodNotAllowed)
+		return nil
+	}
+	if s.HideAllow {
+		h.Del("Allow")
+	}
+	if options {
+		w.WriteHeader(http.StatusOK)
+		return nil
+	}
+	return route
+}
+
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if r.Body != nil && r.Body != http.NoBody {
 		defer drainLater(w, r)()
@@ -162,15 +182,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		s.serveNonAPI(w, r)
 		return
 	}
-	h.Set("Allow", place.Allowed())
-	s.Origins.admit(h, r)
-	route := place.Route(r.Method)
-	switch {
-	case r.Method == http.MethodOptions:
-		w.WriteHeader(http.StatusOK)
-		return
-	case route == nil:
-		w.WriteHeader(http.StatusMethodNotAllowed)
+	route := s.routeOf(w, r, place)
+	if route == nil {
 		return
 	}
 	r.URL.RawQuery = api.Escaped(r.URL.RawQuery)

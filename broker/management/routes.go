@@ -46,6 +46,8 @@ type Rules struct {
 	BodyMax int64
 	// Headers are set in every response.
 	Headers map[string]string
+	// HideAllow leaves the header Allow out of all responses but 405.
+	HideAllow bool
 	// Origins are the other sites whose pages may use the API.
 	Origins Origins
 	// PrivateReference restricts the API description to logged-in users.

@@ -242,7 +242,7 @@ func (r *reader) publish(c *channel) {
 		refusal = limits.Sizes{}.With(route.Paced...).Refuse(ct.size, ct.properties)
 	}
 	if refusal == nil && c.tx != nil {
-		refusal = c.tx.claim(&r.env.Budgets.Transactions, route, m)
+		refusal = c.tx.claim(&r.env.Budgets.Transactions, r.env.Settings.TxMessageMax, route, m)
 	}
 	if refusal != nil {
 		r.unsent(ct.properties)

@@ -104,6 +104,7 @@ type Settings struct {
 	ClusterName      string
 	GlobalQoS        bool // basic.qos with global is honoured
 	ConsumerMax      int  // consumers of a channel; 0: no limit
+	TxMessageMax     int  // uncommitted publishes of a channel; 0: as many as there is memory for
 	// AddressConnectionMax is the maximum number of connections from one address. Default: derived from the node's memory.
 	AddressConnectionMax int
 	// ConnectionRates are per-connection limits, per second; 0: none.

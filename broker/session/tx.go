@@ -82,7 +82,10 @@ func (r *reader) txSelect(c *channel) {
 
 // claim reserves the memory that a message needs until the commit. A single transaction may use up to half of the pool. claim never waits,
 // since the other transactions might be waiting too.
-func (t *transaction) claim(budget *limits.Pool, route *routing.Route, m *message.Message) *protocol.Error {
+func (t *transaction) claim(budget *limits.Pool, messagesMax int, route *routing.Route, m *message.Message) *protocol.Error {
+	if messagesMax > 0 && t.messages >= int64(messagesMax) {
+		return protocol.PreconditionFailed("transaction has reached the maximum of %d uncommitted publishes", messagesMax)
+	}
 	size := m.Length() * max(len(route.Groups), 1)
 	if left := budget.Left(); t.claimed+size > left {
 		return protocol.PreconditionFailed("the transaction has %d bytes, and there is memory for %d at the moment: commit sooner", t.claimed+size, left)

@@ -84,7 +84,7 @@ var secretLine = regexp.MustCompile(`(?i)PASS|COOKIE|SECRET`)
 
 // rabbitVariables returns those of RabbitMQ's variables that have an effect.
 func rabbitVariables() map[string]bool {
-	used := map[string]bool{}
+	used := map[string]bool{levelsVariable: true}
 	for i := range List {
 		for _, name := range List[i].Variables() {
 			used[name] = strings.HasPrefix(name, rabbitPrefix)

@@ -82,6 +82,7 @@ var nodeSettings = []Setting{
 	{Name: "queue_leader_locator", Text: "client-local: a new queue is led by the node that declares it, unless an argument or a policy says otherwise; with any other value queues are spread"},
 	{Name: "queue_master_locator", Text: "old name of queue_leader_locator"},
 	{Name: "quorum_queue.initial_cluster_size", Kind: Number, Least: 1, Default: "3", Text: "default number of replicas of a durable queue of any type; even numbers are rounded up, and the maximum is 7"},
+	{Name: "quorum_queue.member_placement_tag", Text: "the one of node_tags that is this node's zone, unless zone is set"},
 	{Name: "quorum_queue.property_equivalence.relaxed_checks_on_redeclaration", Kind: Boolean, Default: "false", Text: "let clients declare an existing quorum queue as a classic one"},
 	{Name: "quorum_queue.continuous_membership_reconciliation.enabled", Kind: Boolean, Default: "false", Text: "grow existing quorum queues, with their groups, to the target-group-size of their policies"},
 	{Name: "quorum_queue.continuous_membership_reconciliation.target_group_size", Kind: Number, Least: 1, Text: "minimum number of replicas to which continuous membership reconciliation grows quorum queues"},
@@ -146,6 +147,7 @@ var furtherSettings = []Setting{
 	{Name: "management.path_prefix", Text: "prefix of all paths of the HTTP API"},
 	{Name: "management.page", Kind: Boolean, Default: "true", Text: "serve the web page at the address of the HTTP API"},
 	{Name: "management.login_session_timeout", Kind: Number, Default: "480", Least: 1, Text: "minutes after which users of the web page must log in again"},
+	{Name: "management.http.hide_allow_header", Kind: Boolean, Default: "false", Text: "leave the header Allow out of all responses but 405"},
 	{Name: "management.http.max_body_size", Kind: Number, Least: 1, Text: "maximum size of a request body in bytes; default: 20 MiB, and 256 MiB for definitions"},
 	{Name: "management.require_auth_for_api_reference", Kind: Boolean, Default: "false", Text: "require a login to read the description of the HTTP API"},
 	{Name: "management.restrictions.operator_policy_changes.disabled", Kind: Boolean, Default: "false", Text: "forbid changes to operator policies over HTTP, where imports skip them; rabbitmqctl on the node still works"},
@@ -241,6 +243,7 @@ var furtherSettings = []Setting{
 	{Name: "max_connections", Kind: Number, Default: "0", Means: map[string]string{"infinity": "0"}, Text: "maximum number of connections; 0: unlimited"},
 
 	{Name: "channel_max_per_node", Kind: Number, Least: 1, Means: endless, Text: "maximum number of channels on this node; default: one for each 8 KiB of vm_memory_high_watermark"},
+	{Name: "channel_tx_message_max", Kind: Number, Least: 1, Means: endless, Reload: true, Text: "maximum number of messages in a transaction; default: as many as there is memory for"},
 	{Name: "consumer_max_per_channel", Kind: Number, Least: 1, Means: endless, Reload: true, Text: "maximum number of consumers on a channel; default: unlimited"},
 	{Name: "vhost_max", Kind: Number, Least: 1, Means: noneOrEndless, Text: "maximum number of vhosts; default: unlimited. Set it alike on all nodes"},
 	{Name: "cluster_exchange_limit", Kind: Number, Least: 1, Means: noneOrEndless, Text: "maximum number of exchanges, including the predeclared ones. Set it alike on all nodes"},
@@ -271,10 +274,11 @@ var furtherSettings = []Setting{
 
 	// Logs.
 	{Name: "log.console", Kind: Boolean, Default: "true", Text: "log to standard output"},
+	{Name: "log.console.stdio", Kind: Choice, Choices: []string{"stdout", "stderr"}, Default: "stdout", Text: "the stream that log.console writes to"},
 	{Name: "log.console.level", Kind: Level, Reload: true, Text: "minimum level of the log on standard output"},
 	{Name: "log.console.formatter", Kind: Choice, Choices: outputs, Default: "plaintext", Text: "format of the log lines"},
 	{Name: "log.dir", Also: []string{"RABBITMQ_LOG_BASE"}, Text: "directory of log files; without log.file, the log also goes to NODE.log there"},
-	{Name: "log.file", Also: []string{"RABBITMQ_LOGS"}, Text: "also log to this file; false, or - in the environment, for none"},
+	{Name: "log.file", Also: []string{outputVariable}, Text: "also log to this file; false, or - in the environment, for none"},
 	{Name: "log.file.level", Kind: Level, Reload: true, Text: "minimum level of the log file"},
 	{Name: "log.file.formatter", Kind: Choice, Choices: outputs, Default: "plaintext", Text: "format of the log lines"},
 	{Name: "log.journald", Kind: Boolean, Default: "false", Text: "log to standard output, which systemd passes to the journal, even with log.console = false"},

@@ -108,6 +108,7 @@ func Load(from Sources) (*Values, error) {
 		return nil, err
 	}
 	l.erlangArguments()
+	l.specialVariables()
 	if err := l.variables(); err != nil {
 		return nil, err
 	}

@@ -175,7 +175,7 @@ const reconciliation = "quorum_queue.continuous_membership_reconciliation."
 // for a node whose certificate Warren does not renew. failed is called for certificates that change and cannot be used; it may be nil.
 func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options, own *authority.Identity, err error) {
 	o = clustered.Options{
-		Dir: v.Text("data_dir"), Name: v.Text("node_name"), Zone: v.Text("zone"), Leads: v.Boolean("zone_leads"), Frontend: v.Text("role") == "frontend", Listen: v.Address("cluster_listen"), Advertise: v.Text("cluster_address"),
+		Dir: v.Text("data_dir"), Name: v.Text("node_name"), Zone: configure.Zone(v), Leads: v.Boolean("zone_leads"), Frontend: v.Text("role") == "frontend", Listen: v.Address("cluster_listen"), Advertise: v.Text("cluster_address"),
 		Endpoints: strings.Fields(strings.ReplaceAll(v.Text("etcd_endpoints"), ",", " ")), Prefix: v.Text("etcd_prefix"), Lease: v.Duration("cluster_lease"),
 		Size: v.Int("quorum_queue.initial_cluster_size"), EtcdUser: v.Text("etcd_user"), EtcdPassword: v.Text("etcd_password"),
 		Reconciles: v.Boolean(reconciliation + "enabled"), Target: v.Int(reconciliation + "target_group_size"),

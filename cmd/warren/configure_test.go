@@ -189,6 +189,8 @@ cluster_queue_limit = 3
 cluster_exchange_limit = infinity
 channel_max_per_node = 5
 consumer_max_per_channel = 6
+channel_tx_message_max = 7
+management.http.hide_allow_header = true
 management.http.max_body_size = 1000
 management.hsts.policy = max-age=31536000; includeSubDomains
 management.restrictions.operator_policy_changes.disabled = true
@@ -197,10 +199,10 @@ management.disable_basic_auth = true
 credential_validator.validation_backend = rabbit_credential_validator_password_regexp
 credential_validator.regexp = ^[a-z0-9]{3,}$
 `)
-	if caps := c.Caps; caps.VHosts != 2 || caps.Queues != 3 || caps.Exchanges < 1<<40 || caps.Channels != 5 || c.Session.ConsumerMax != 6 {
-		t.Errorf("limits %+v, %d", caps, c.Session.ConsumerMax)
+	if caps := c.Caps; caps.VHosts != 2 || caps.Queues != 3 || caps.Exchanges < 1<<40 || caps.Channels != 5 || c.Session.ConsumerMax != 6 || c.Session.TxMessageMax != 7 {
+		t.Errorf("limits %+v, %+v", caps, c.Session)
 	}
-	if r := c.ManagementRules; r.BodyMax != 1000 || !r.FixedOperatorPolicies || !r.FixedReplicas || r.Headers["Strict-Transport-Security"] != "max-age=31536000; includeSubDomains" {
+	if r := c.ManagementRules; r.BodyMax != 1000 || !r.HideAllow || !r.FixedOperatorPolicies || !r.FixedReplicas || r.Headers["Strict-Transport-Security"] != "max-age=31536000; includeSubDomains" {
 		t.Errorf("the API %+v", r)
 	}
 	if !c.Logins.WithoutBasic || c.Logins.Validate("abc") != nil || c.Logins.Validate("ab") == nil || c.Logins.Validate("ABC") == nil {
@@ -241,6 +243,22 @@ func TestABackEndThatLacksSettings(t *testing.T) {
 		e.mustDial("app", "app", "/")
 		if _, err := e.dial("ann", "ann1", "/"); err == nil {
 			t.Errorf("%s: somebody is in whom nobody knows", lines)
+		}
+	}
+}
+
+func TestTheZoneMayBeATagOfTheNode(t *testing.T) {
+	const tags = "node_tags.k8s\\.io/zone = a\nnode_tags.rack = 7\n"
+	for file, want := range map[string]string{
+		tags: "", tags + "quorum_queue.member_placement_tag = k8s.io/zone": "a", tags + "quorum_queue.member_placement_tag = room": "",
+		tags + "quorum_queue.member_placement_tag = rack\nzone = b": "b",
+	} {
+		v, err := settings.Load(settings.Sources{Files: []string{write(t, t.TempDir(), "c.conf", file)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := configure.Zone(v); got != want {
+			t.Errorf("%q: zone %q, want %q", file, got, want)
 		}
 	}
 }

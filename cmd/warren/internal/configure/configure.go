@@ -98,6 +98,11 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	return c, err
 }
 
+// Zone returns the node's failure domain. RabbitMQ's settings have it in a tag.
+func Zone(v *settings.Values) string {
+	return cmp.Or(v.Text("zone"), named(v, "node_tags.$name")[v.Text("quorum_queue.member_placement_tag")])
+}
+
 // Reloadable sets the fields that broker.Broker.Reload takes. It reads none of the files that the settings name.
 func Reloadable(v *settings.Values, c *broker.Config) (err error) {
 	c.Session, c.LoopbackOnly, c.PasswordHash = connections(v), loopbackOnly(v), hashes[v.Text("password_hash")]
@@ -112,7 +117,7 @@ func connections(v *settings.Values) session.Settings {
 	return session.Settings{
 		FrameMax: uint32(v.Bytes("frame_max")), InitialFrameMax: uint32(v.Bytes("initial_frame_max")), ChannelMax: channelMax(v),
 		MaxMessageSize: v.Size("max_message_size"), Heartbeat: uint16(v.Number("heartbeat")), ConnectionRates: connectionRates(v),
-		HandshakeTimeout: milliseconds(v, "handshake_timeout"), ConsumerMax: v.Int("consumer_max_per_channel"),
+		HandshakeTimeout: milliseconds(v, "handshake_timeout"), ConsumerMax: v.Int("consumer_max_per_channel"), TxMessageMax: v.Int("channel_tx_message_max"),
 		AddressConnectionMax: v.Int("max_connections_per_address"),
 		Stamps:               session.Stamps{Time: stamping(v, "set_header_timestamp"), Node: stamping(v, "set_header_routing_node"), NodeName: v.Text("node_name")},
 	}

@@ -60,7 +60,11 @@ func (j *Journal) ignore(err error) {
 // openOutputs opens the outputs of the areas that have no file of their own.
 func (j *Journal) openOutputs(v *settings.Values) (outputs []logs.Output, _ error) {
 	if v.Boolean("log.console") || v.Boolean("log.journald") {
-		outputs = append(outputs, j.formatted(v, "log.console", j.outlet(os.Stdout, "<stdout>"), "<stdout>"))
+		stream, name := os.Stdout, "<stdout>"
+		if v.Text("log.console.stdio") == "stderr" {
+			stream, name = os.Stderr, "<stderr>"
+		}
+		outputs = append(outputs, j.formatted(v, "log.console", j.outlet(stream, name), name))
 	}
 	if v.Boolean("log.syslog") {
 		output, err := j.openSyslog(v)

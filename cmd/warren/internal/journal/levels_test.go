@@ -29,3 +29,21 @@ func TestAQuietConsoleLeavesTheFileAlone(t *testing.T) {
 		t.Errorf("%q, %v", text, err)
 	}
 }
+
+func TestTheConsoleMayBeStandardError(t *testing.T) {
+	file, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	must(t, err)
+	defer file.Close()
+	defer func(before *os.File) { os.Stderr = before }(os.Stderr)
+	os.Stderr = file
+	v, err := settings.Load(settings.Sources{Flags: map[string]string{"log.console.stdio": "stderr"}})
+	must(t, err)
+	j, err := Open(v)
+	must(t, err)
+	logger := j.Area("connection")
+	logger.Info().Msg("news")
+	must(t, j.Close())
+	if text, err := os.ReadFile(file.Name()); err != nil || !strings.Contains(string(text), "news") || j.Names[0] != "<stderr>" {
+		t.Errorf("%q in %q, %v", text, j.Names, err)
+	}
+}
