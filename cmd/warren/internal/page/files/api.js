@@ -1,7 +1,7 @@
 // The way to the HTTP API: the same that any program has.
 
 import { address, early } from './first.js';
-import { parse } from './json.js';
+import { parse, parseExactly } from './json.js';
 
 /** @typedef {Record<string, any>} Json an object of the API */
 
@@ -42,6 +42,9 @@ export const exchangePath = (name) => name || 'amq.default';
 export async function get(at, query, signal) {
   return request('GET', address(at, query), undefined, signal);
 }
+
+/** Asks for bindings, with their numbers as they were written: to a headers exchange 1.0 is not 1. @param {string} at @param {AbortSignal} signal @returns {Promise<Json[]>} */
+export const getBindings = (at, signal) => request('GET', address(at), undefined, signal, undefined, parseExactly);
 
 /** Fetches what is too large for the memory. @param {string} at @param {Record<string, string | undefined>} query @returns {Promise<Blob>} */
 export async function fetchFile(at, query) {
@@ -92,8 +95,9 @@ export const logOut = () => request('DELETE', 'page/session');
  * @param {unknown} [body]
  * @param {AbortSignal} [signal]
  * @param {Record<string, string>} [headers]
+ * @param {(text: string) => any} [read]
  */
-async function request(method, url, body, signal, headers) {
+async function request(method, url, body, signal, headers, read = parse) {
   const given = body === undefined ? undefined : body instanceof Blob ? body : JSON.stringify(body);
   const doubt = method === 'GET' || !url.startsWith('api/') ? '' : ' It may have been done all the same: check before you try again.';
   /** @type {Response} */
@@ -110,7 +114,7 @@ async function request(method, url, body, signal, headers) {
   }
   if (answer.status >= 502 && !said(text).reason) throw new Silence(`Something between here and the broker answers ${answer.status}.${doubt}`);
   if (!answer.ok) throw new Refusal(answer.status, text);
-  return text && answer.headers.get('Content-Type')?.startsWith('application/json') ? parse(text) : null;
+  return text && answer.headers.get('Content-Type')?.startsWith('application/json') ? read(text) : null;
 }
 
 /** What the API says of an error, if it is the API that speaks. @param {string} text @returns {{reason?: unknown, error?: unknown}} */

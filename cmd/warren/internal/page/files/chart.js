@@ -1,6 +1,6 @@
 // Charts of what the API has sampled: <time-chart> with values where the pointer is, and <spark-line> for rows of lists.
 
-import { ranges } from './first.js';
+import { rangeOf, ranges } from './first.js';
 import { bytes, count, milliseconds, rate } from './format.js';
 import { draw, h } from './tree.js';
 
@@ -36,7 +36,10 @@ function trace(points, from, to, top, width, height) {
   return points.map(([time, value], i) => (value === null ? '' : `${i === 0 || points[i - 1][1] === null ? 'M' : 'L'}${place(time, value)}${points[i + 1]?.[1] === null ? 'h.1' : ''}`)).join('');
 }
 
-const units = { count, rate: (/** @type {number | null} */ n) => rate(n) || '0/s', bytes, milliseconds };
+/** A rate that is drawn has a number, however small it is. @param {number | null} n */
+const drawnRate = (n) => (n !== null && n >= 1 ? rate(n) : `${Number((n ?? 0).toPrecision(2))}/s`);
+
+const units = { count, rate: drawnRate, bytes, milliseconds };
 
 /** Lines over time. Its properties: label, unit, lines. */
 class TimeChart extends HTMLElement {
@@ -54,7 +57,6 @@ class TimeChart extends HTMLElement {
       this.#look(((event.clientX - box.left) / box.width) * (this.#times.length - 1));
     };
     this.onpointerleave = () => this.#look(null);
-    this.onblur = () => this.#look(null);
     this.onkeydown = (/** @type {KeyboardEvent} */ event) => {
       const step = event.key === 'ArrowLeft' ? -1 : event.key === 'ArrowRight' ? 1 : 0;
       if (step) this.#look((this.#at ?? this.#times.length - 1) + step);
@@ -89,7 +91,7 @@ class TimeChart extends HTMLElement {
     draw(this,
       h('h2', null, this.label),
       h('div', { class: 'plot' },
-        h('svg', { viewBox: '0 0 600 120', preserveAspectRatio: 'none', role: 'img', 'aria-label': `${this.label}: ${said}`, tabindex: 0 },
+        h('svg', { viewBox: '0 0 600 120', preserveAspectRatio: 'none', role: 'img', 'aria-label': `${this.label}: ${said}`, tabindex: 0, onblur: () => this.#look(null) },
           [0, 60, 120].map((y) => h('line', { class: 'grid', x1: 0, x2: 600, y1: y, y2: y })),
           this.#lines.toReversed().map(({ points, colour }) => h('path', { class: `line c${colour}`, d: trace(points, from, to, top, 600, 120) })),
           x !== null && h('line', { class: 'cursor', x1: x, x2: x, y1: 0, y2: 120 })),
@@ -137,7 +139,7 @@ export const sparks = (of) => ({ head: 'Last 10 min', show: (row) => h('spark-li
 /** What time charts are of. @param {import('./place.js').Place} at */
 export function rangeChoice(at) {
   return h('label', { class: 'range' }, 'Charts of ',
-    h('select', { value: at.query.get('range') ?? '10m', onchange: (/** @type {any} */ event) => at.set({ range: event.target.value }) },
+    h('select', { value: rangeOf(at.query), onchange: (/** @type {any} */ event) => at.set({ range: event.target.value }) },
       Object.entries(ranges).map(([key, [text]]) => h('option', { value: key }, text))));
 }
 
@@ -160,7 +162,7 @@ export function rateChart(stats) {
   const known = /** @type {[string, string, number][]} */ ([
     ['Publish', 'publish', 1], ['Publish in', 'publish_in', 1], ['Publish out', 'publish_out', 2], ['Confirm', 'confirm', 5],
     ['Deliver', 'deliver', 2], ['Deliver (auto ack)', 'deliver_no_ack', 4], ['Acknowledge', 'ack', 3], ['Get', 'get', 6],
-    ['Redelivered', 'redeliver', 7], ['Unroutable', 'drop_unroutable', 8], ['Returned', 'return_unroutable', 8],
+    ['Get (auto ack)', 'get_no_ack', 6], ['Redelivered', 'redeliver', 7], ['Unroutable', 'drop_unroutable', 8], ['Returned', 'return_unroutable', 8],
   ]);
   const often = ['publish', 'publish_in', 'publish_out', 'deliver', 'ack'];
   const there = known.filter(([, key]) => stats && (often.includes(key) ? `${key}_details` in stats : stats[key] > 0));

@@ -7,7 +7,7 @@ import { counted, visible } from './format.js';
 import { indent } from './json.js';
 import { may } from './place.js';
 import { button, section, tag, unseen } from './parts.js';
-import { cut, table } from './table.js';
+import { table } from './table.js';
 import { h } from './tree.js';
 
 /**
@@ -93,7 +93,7 @@ export const settings = {
   title: 'Settings',
   needs: 'administrator',
   load: (at) => get('config/effective', null, at.signal),
-  view: (all, at) => table(at, 'Settings of this node', cut(at, Object.entries(all).map(([name, value]) => ({ name, value }))), [
+  view: (all, at) => table(at, 'Settings of this node', Object.entries(all).map(([name, value]) => ({ name, value })), [
     { head: 'Name', sort: 'name', show: (s) => h('code', null, s.name) }, { head: 'Value', sort: 'value', show: (s) => visible(s.value) },
   ]),
 };
@@ -102,7 +102,7 @@ export const settings = {
 export const features = {
   title: 'Feature Flags',
   load: (at) => get('feature-flags', null, at.signal),
-  view: (list, at) => table(at, 'Feature Flags', cut(at, list), [
+  view: (list, at) => table(at, 'Feature Flags', list, [
     { head: 'Name', sort: 'name', show: (f) => f.name }, { head: 'State', sort: 'state', show: (f) => (f.state === 'enabled' ? h('span', { class: 'quiet' }, f.state) : tag(f.state, undefined, 'warn')) }, { head: 'About', sort: 'desc', wide: true, show: (f) => f.desc },
     { head: '', show: (f) => f.state !== 'enabled' && may(at.user, 'administrator') && button('Enable', () => ask({
       title: `Enable ${f.name}?`, verb: 'Enable it', loses: true, text: h('p', null, 'Older versions of the broker cannot go on with the data after this. It cannot be undone.'), run: () => send('PUT', `${path('feature-flags', f.name)}/enable`, {}),
@@ -114,7 +114,7 @@ export const features = {
 export const deprecated = {
   title: 'Deprecated Features',
   load: (at) => get('deprecated-features', null, at.signal),
-  view: (list, at) => table(at, 'Deprecated Features', cut(at, list), [
+  view: (list, at) => table(at, 'Deprecated Features', list, [
     { head: 'Name', sort: 'name', show: (f) => f.name }, { head: 'State', sort: 'state', show: (f) => f.state }, { head: 'Phase', sort: 'deprecation_phase', show: (f) => f.deprecation_phase.replaceAll('_', ' ') }, { head: 'About', sort: 'desc', wide: true, show: (f) => f.desc },
   ]),
 };

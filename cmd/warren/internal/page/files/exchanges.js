@@ -1,6 +1,6 @@
 // Exchanges: the list, one of them with its bindings, and where a message would go.
 
-import { exchangePath, get, path, send } from './api.js';
+import { exchangePath, get, getBindings, path, send } from './api.js';
 import { bind, bindingTable } from './bindings.js';
 import { rangeChoice, rateChart, recent, sparks, speeds } from './chart.js';
 import { ask, explain, note } from './dialog.js';
@@ -9,7 +9,7 @@ import { counted, inLine, rate, visible } from './format.js';
 import { publish } from './message.js';
 import { exchangeLink, go, link, queueLink } from './place.js';
 import { button, facts, heading, pairs, section, tag } from './parts.js';
-import { exchangesOf, follow, routingOf } from './routing.js';
+import { bindingsFrom, follow, routingOf } from './routing.js';
 import { listed, table } from './table.js';
 import { h } from './tree.js';
 
@@ -70,78 +70,50 @@ export const exchange = {
   load: async (at) => {
     const [, vhost, name] = at.path;
     const own = path('exchanges', vhost, exchangePath(name));
-    if (at.query.has('key')) at.state.tried ??= { key: at.query.get('key'), headers: {} };
-    const [x, from, to, all] = await Promise.all([
-      get(own, ages(at.query), at.signal), bindingsFrom(at, vhost, exchangePath(name), at.state.tried?.key), get(`${own}/bindings/destination`, null, at.signal),
-      at.state.tried ? exchangesOf(vhost, 'vhost', at.signal) : [],
+    const key = at.query.get('key');
+    const [x, from, to] = await Promise.all([
+      get(own, ages(at.query), at.signal), bindingsFrom(vhost, name === exchangePath('') ? '' : name, key, at.signal), getBindings(`${own}/bindings/destination`, at.signal),
     ]);
-    return { x, from, to, all, bindings: at.state.tried ? await ahead(at, vhost, from, all) : [] };
+    return { x, from, to, tried: key === null ? null : await follow(x, from, key, at.state.headers ?? {}, at.signal) };
   },
-  view: ({ x, from, to, all, bindings }, at) => {
-    const tried = at.state.tried && all.length > 0 ? follow(all, bindings, x.name, at.state.tried.key, at.state.tried.headers) : null;
-    const taken = new Set(tried ? from.filter((/** @type {Json} */ b) => [...tried.taken].some((t) => t.source === b.source && t.destination === b.destination && t.destination_type === b.destination_type && t.properties_key === b.properties_key)) : []);
+  view: ({ x, from, to, tried }, at) => {
     const own = x.name === '' || x.name.startsWith('amq.');
     return [
       heading('Exchange', visible(x.name) || '(default exchange)', features(x), [
-        !x.internal && button('Publish', () => publish(at, x.vhost, { exchange: x.name, key: at.state.tried?.key }), 'main'), !own && button('Delete', () => remove(x, from.length + to.length), 'danger')]),
+        !x.internal && button('Publish', () => publish(at, x.vhost, { exchange: x.name, key: at.query.get('key') ?? undefined }), 'main'), !own && button('Delete', () => remove(x, from.length + to.length), 'danger')]),
       h('div', { class: 'charts' }, rateChart(x.message_stats ?? { publish_in_details: {}, publish_out_details: {} })),
       rangeChoice(at),
       facts([['Virtual host', link(['vhosts', x.vhost])], ['Type', x.type], ['Arguments', pairs(x.arguments)], ['Policy', x.policy && link(['policies', x.vhost, x.policy])]]),
       whither(at, x, tried),
-      section('Bindings from here', x.name === '' ? h('p', null, 'Every queue is bound to the default exchange with its name as the routing key. This cannot be changed.') : [bindingTable(at, from, 'to', taken), button('Add a binding', () => bind(at, { vhost: x.vhost, source: x.name }))]),
+      section('Bindings from here', x.name === '' ? h('p', null, 'Every queue is bound to the default exchange with its name as the routing key. This cannot be changed.') : [bindingTable(at, from, 'to', tried?.taken), button('Add a binding', () => bind(at, { vhost: x.vhost, source: x.name }))]),
       to.length > 0 && section('Bindings to here', bindingTable(at, to, 'from')),
     ];
   },
 };
 
-/**
- * The bindings of an exchange. The default exchange has one for each queue: of these, that of the queue which the key names.
- * @param {Place} at @param {string} vhost @param {string} name @param {string} [key] @returns {Promise<Json[]>}
- */
-async function bindingsFrom(at, vhost, name, key) {
-  if (name !== exchangePath('')) return get(`${path('exchanges', vhost, name)}/bindings/source`, null, at.signal);
-  const there = key && (await get(path('queues', vhost), { page: 1, page_size: 500, columns: 'name', name: key }, at.signal)).items.some((/** @type {Json} */ q) => q.name === key);
-  return there ? [{ vhost, source: '', destination: key, destination_type: 'queue', routing_key: key, arguments: {} }] : [];
-}
-
-/**
- * All bindings that a message can come to behind those of its exchange.
- * @param {Place} at @param {string} vhost @param {Json[]} from @param {Json[]} exchanges
- */
-async function ahead(at, vhost, from, exchanges) {
-  const found = [...from];
-  const known = new Set([at.path[2]]);
-  const next = () => [...found.filter((b) => b.destination_type === 'exchange').map((b) => b.destination), ...exchanges.filter((x) => known.has(x.name)).map((x) => x.alternate)]
-    .find((name) => typeof name === 'string' && !known.has(name) && exchanges.some((x) => x.name === name));
-  for (let name = next(); name !== undefined; name = next()) {
-    known.add(name);
-    found.push(...await bindingsFrom(at, vhost, exchangePath(name), at.state.tried.key));
-  }
-  return found;
-}
-
-/** Where would a message go? @param {Place} at @param {Json} x @param {ReturnType<typeof follow> | null} tried */
+/** Where would a message go? @param {Place} at @param {Json} x @param {import('./routing.js').Route | null} tried */
 function whither(at, x, tried) {
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();
-    const key = event.target.elements.key.value;
     try {
-      at.state.tried = { key, headers: event.target.querySelector('argument-list')?.value ?? {} };
-      at.set({ key: key || null });
+      at.state.headers = event.target.querySelector('argument-list')?.value;
+      at.set({ key: event.target.elements.key.value });
     } catch (error) {
       note(explain(error), true);
     }
   };
-  const key = at.state.tried?.key ?? '';
+  const key = at.query.get('key') ?? '';
+  at.state.asksHeaders ||= routingOf(x) === 'headers' || tried?.readsHeaders; // what was typed stays when another key is tried
   return section('Where does a message go?', h('form', { class: 'try', onsubmit: submit },
     h('label', null, 'Routing key ', h('input', { name: 'key', value: key, spellcheck: 'false' })),
-    routingOf(x) === 'headers' && h('argument-list', {}), h('button', null, 'Try')),
+    at.state.asksHeaders && h('argument-list', {}), h('button', null, 'Try')),
     tried && h('div', { role: 'status', class: 'answer' },
       tried.queues.size > 0 ? h('p', null, `It goes to ${counted(tried.queues.size, 'queue')}: `, [...tried.queues].map((name) => [queueLink({ vhost: x.vhost, name }), ' ']))
-        : !tried.unsure && h('p', { class: 'problem' }, 'It goes nowhere: no binding selects it. The broker drops it, or returns it if it is mandatory. ',
+        : tried.unsure.length === 0 && h('p', { class: 'problem' }, 'It goes nowhere: no binding to a queue selects it. The broker drops it, or returns it if it is mandatory. ',
           button('Bind this key to a queue', () => bind(at, { vhost: x.vhost, source: x.name, key }))),
-      tried.alternate.length > 0 && h('p', null, `No binding selects it, so it goes through the alternate exchange ${tried.alternate.map(visible).join(', ')}.`),
-      tried.unsure && h('p', null, 'An exchange on its way chooses anew for each message; what it chooses is not known here.')));
+      tried.alternates.map(({ of, name, exists }) => h('p', null, 'No binding of ', h('bdi', null, visible(of)), ' selects it, ',
+        exists ? 'so it goes through the alternate exchange ' : 'and its alternate exchange ', h('bdi', null, visible(name)), exists ? '.' : ' does not exist.')),
+      tried.unsure.map((name) => h('p', null, 'It comes to the exchange ', h('bdi', null, visible(name)), ', which may pass it on: what that chooses is not known here.'))));
 }
 
 /** @param {Json} x @param {number} bindings */

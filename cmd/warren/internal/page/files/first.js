@@ -9,9 +9,12 @@ export const ranges = /** @type {Record<string, [string, number, number]>} */ ({
   '1d': ['the last day', 86400, 1440],
 });
 
+/** Which of them an address chooses. @param {URLSearchParams} query */
+export const rangeOf = (query) => Object.keys(ranges).find((key) => key === query.get('range')) ?? '10m';
+
 /** What asks the API for samples. @param {URLSearchParams} query */
 export function ages(query) {
-  const [, age, step] = ranges[query.get('range') ?? ''] ?? ranges['10m'];
+  const [, age, step] = ranges[rangeOf(query)];
   const kinds = ['lengths', 'msg_rates', 'data_rates', 'node_stats'];
   return Object.fromEntries(kinds.flatMap((kind) => [[`${kind}_age`, age], [`${kind}_incr`, step]]));
 }

@@ -28,14 +28,17 @@ export const flow = {
     const vhost = at.path[1] ?? (at.vhost || await firstVHost(at.signal));
     if (vhost === undefined) return { vhost: '', exchanges: [], bindings: [], queues: [], total: 0, consumers: [], connections: [] };
     const of = (/** @type {string} */ kind, /** @type {string} */ columns, /** @type {Json} */ more = {}) => get(path(kind, vhost), { columns, ...more }, at.signal);
-    const busiest = { page: 1, page_size: queuesMax, sort: 'message_stats.publish_details.rate', sort_reverse: true };
+    const busiest = (/** @type {string} */ name) => of('queues', 'name,vhost,messages,arguments,effective_policy_definition,message_stats.publish_details.rate,message_stats.deliver_get_details.rate',
+      { name, page: 1, page_size: queuesMax, sort: 'message_stats.publish_details.rate', sort_reverse: true });
     const [exchanges, queues, consumers, connections] = await Promise.all([
       exchangesOf(vhost, 'vhost,message_stats.publish_in_details.rate', at.signal),
-      of('queues', 'name,vhost,messages,arguments,effective_policy_definition,message_stats.publish_details.rate,message_stats.deliver_get_details.rate', busiest),
+      busiest(''),
       of('consumers', 'queue,channel_details.connection_name'), get(`${path('vhosts', vhost)}/connections`, { columns: 'name,user_provided_name' }, at.signal),
     ]);
     const bindings = await bindingsOf(exchanges.filter((/** @type {Json} */ x) => x.name !== ''), vhost, queues.total_count, at.signal);
-    return { vhost, exchanges, bindings, queues: queues.items, total: queues.total_count, consumers, connections };
+    const name = at.query.get('name');
+    const named = name && queues.total_count > queuesMax ? (await busiest(name)).items : [];
+    return { vhost, exchanges, bindings, queues: byName([...queues.items, ...named]), total: queues.total_count, consumers, connections };
   },
   view: (data, at) => {
     const name = at.query.get('name') ?? '';
@@ -49,11 +52,14 @@ export const flow = {
         h('label', null, h('input', { type: 'checkbox', checked: flows, onchange: (/** @type {any} */ event) => at.set({ flows: event.target.checked ? 'true' : null }) }), ' Only what flows'),
         at.state.open.size > 0 && h('button', { type: 'button', onclick: () => { at.state.open.clear(); at.redraw(); } }, 'Draw many as one again')),
       graph.stops.length === 0 ? h('p', { class: 'empty' }, 'There is nothing to draw.') : h('div', { class: 'scroll graph', tabindex: 0, role: 'region', 'aria-label': 'Graph' }, draw(graph, at)),
-      data.total > queuesMax && h('p', { class: 'quiet' }, `These are the ${queuesMax} busiest of ${count(data.total)} queues.`),
+      data.total > queuesMax && h('p', { class: 'quiet' }, `Of ${count(data.total)} queues, only the ${queuesMax} busiest are looked at${name && `, and up to ${queuesMax} that have this in their name`}.`),
       h('p', { class: 'key' }, h('span', { class: 'binding' }, 'bindings, with routing keys'), h('span', { class: 'dead' }, 'dead letters'), h('span', { class: 'alternate' }, 'what no binding selects')),
     ];
   },
 };
+
+/** Each queue once, in an order that does not change with their rates. @param {Json[]} queues */
+const byName = (queues) => [...new Map(queues.map((q) => [q.name, q])).values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** The first vhost that the user may look into: who monitors is told the names of others too. @param {AbortSignal} signal @returns {Promise<string | undefined>} */
 const firstVHost = async (signal) => (await get('exchanges', { page: 1, page_size: 1, columns: 'vhost' }, signal)).items[0]?.vhost;
@@ -104,7 +110,8 @@ function drawLine(line) {
   const { path: d, x, y, back } = trace(line);
   const thick = way.flows ? Math.min(7, 1.5 + Math.log10(1 + (way.rate ?? 0)) * 1.5) : 1.2;
   const keys = way.keys.filter((key) => key !== '');
-  const key = keys.length > 0 && `${cutTo(visible(keys[0]), 14)}${keys.length > 1 ? ` +${keys.length - 1}` : ''}`;
+  // the mark keeps the numbers out of a key that is written from right to left
+  const key = keys.length > 0 && `${cutTo(visible(keys[0]), 85, 11)}\u200e${keys.length > 1 ? ` +${keys.length - 1}` : ''}`;
   const label = [key, way.rate && rate(way.rate)].filter(Boolean).join(' · ');
   const [startX, startY] = corner(stops[0]);
   // what several ways lead to has its labels where they end; a queue's consumers where they begin
@@ -114,22 +121,33 @@ function drawLine(line) {
     h('path', { d, 'stroke-width': thick }), label && !back && Math.abs(line.port) <= 0.5 && h('text', place, label));
 }
 
-/** @param {string} text @param {number} length */
-const cutTo = (text, length) => ([...text].length > length ? `${[...text].slice(0, length - 1).join('')}…` : text);
+const ruler = /** @type {CanvasRenderingContext2D} */ (document.createElement('canvas').getContext('2d'));
+
+/** As much of a text as fits into a width. @param {string} text @param {number} widthPx @param {number} fontPx as in the style sheet */
+function cutTo(text, widthPx, fontPx) {
+  ruler.font = `${fontPx}px system-ui, sans-serif`;
+  const fits = (/** @type {string} */ part) => ruler.measureText(part).width <= widthPx;
+  if (fits(text)) return text;
+  const letters = [...text];
+  const length = letters.findIndex((_, i) => !fits(`${letters.slice(0, i + 1).join('')}…`));
+  return `${letters.slice(0, length).join('')}…`;
+}
 
 /** @param {Spot} spot @param {number[]} corner @param {Place} at */
 function box(spot, [x, y], at) {
   const name = visible(spot.name);
   const numbers = [spot.waiting > 0 && count(spot.waiting), rate(spot.rate)].filter(Boolean).join(' · ');
   const said = `${{ exchange: 'Exchange', queue: 'Queue', client: 'Client', several: '' }[spot.kind]} ${name}${numbers ? `, ${numbers}` : ''}`;
+  const href = `#/${path(...spot.to)}`;
   const open = (/** @type {Event} */ event) => {
     if (spot.kind !== 'several') return;
     event.preventDefault();
     at.state.open.add(spot.id);
     at.redraw();
+    /** @type {SVGElement | null} */ (document.querySelector(`.spot[href="${href}"]`))?.focus();
   };
-  return h('a', { key: spot.id, class: `spot ${spot.kind}`, href: spot.kind === 'several' ? '#/flow' : `#/${path(...spot.to)}`, onclick: open, 'aria-label': said },
+  return h('a', { key: spot.id, class: `spot ${spot.kind}`, href, onclick: open, 'aria-label': said },
     h('title', null, said), h('rect', { x, y, width: size.width, height: size.height, rx: spot.kind === 'exchange' ? 17 : 5 }),
-    h('text', { x: x + 14, y: y + (numbers ? 15 : 21), class: 'name' }, cutTo(name, 20)),
+    h('text', { x: x + 14, y: y + (numbers ? 15 : 21), class: 'name' }, cutTo(name, size.width - 22, 12.5)),
     numbers && h('text', { x: x + 14, y: y + 28, class: 'numbers' }, numbers));
 }

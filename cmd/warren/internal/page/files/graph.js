@@ -10,7 +10,7 @@ import { arrange } from './layout.js';
  * @property {string} id
  * @property {'exchange' | 'queue' | 'client' | 'several'} kind
  * @property {string} name
- * @property {string[]} to the address that it leads to
+ * @property {string[]} to the address that it leads to; of several queues, that of the first
  * @property {number} rate messages a second, as far as they are counted
  * @property {boolean} flows
  * @property {number} waiting messages in it
@@ -41,7 +41,7 @@ export function picture({ exchanges, bindings, queues, consumers, connections },
   for (const x of exchanges) put({ id: `x ${x.name}`, kind: 'exchange', name: x.name || '(default exchange)', to: ['exchanges', x.vhost, x.name || 'amq.default'], rate: flowing(x, 'publish_in'), waiting: 0 });
   for (const q of queues) put({ id: `q ${q.name}`, kind: 'queue', name: q.name, to: ['queues', q.vhost, q.name], rate: Math.max(flowing(q, 'publish'), flowing(q, 'deliver_get')), waiting: q.messages ?? 0 });
   const ways = [...bound(bindings), ...consumed(consumers, connections, put), ...lost(queues, exchanges)].filter((way) => spots.has(way.from) && spots.has(way.to));
-  rates(ways, queues);
+  rates(spots, ways, queues);
   passOn(spots, ways, new Set(exchanges.filter(({ type }) => type === 'fanout').map(({ name }) => `x ${name}`)));
   keep(spots, ways, wanted);
   const left = ways.filter((way) => spots.has(way.from) && spots.has(way.to));
@@ -82,17 +82,22 @@ function lost(queues, exchanges) {
   const setting = (/** @type {Json} */ q, /** @type {string} */ name) => q.arguments?.[`x-${name}`] ?? q.effective_policy_definition?.[name];
   const dead = queues.map((q) => ({ from: `q ${q.name}`, x: setting(q, 'dead-letter-exchange'), key: setting(q, 'dead-letter-routing-key'), kind: /** @type {const} */ ('dead') }));
   const alternate = exchanges.map((x) => ({ from: `x ${x.name}`, x: x.alternate, key: undefined, kind: /** @type {const} */ ('alternate') }));
-  return [...dead, ...alternate].filter(({ x }) => x !== undefined).map(({ from, x, key, kind }) =>
+  return [...dead, ...alternate].filter(({ x, key }) => (x === '' ? key : x) !== undefined).map(({ from, x, key, kind }) =>
     ({ from, to: x === '' ? `q ${key}` : `x ${x}`, kind, keys: [], rate: null }));
 }
 
-/** What flows on a way is known where its queue has no other. @param {Way[]} ways @param {Json[]} queues */
-function rates(ways, queues) {
+/** What flows on a way is known where its queue has no other. @param {Map<string, Spot>} spots @param {Way[]} ways @param {Json[]} queues */
+function rates(spots, ways, queues) {
+  // The default exchange feeds queues without a way: while it does, exchanges that nothing comes to are not taken for their source.
+  const fed = new Set([...spots.values()].filter(({ kind, flows }) => kind === 'exchange' && flows).map(({ id }) => id));
+  const direct = fed.has('x ');
+  for (const way of ways) if (way.kind === 'dead') fed.add(way.to);
+  reach(fed, ways.filter((way) => way.to.startsWith('x ')), 'from', 'to');
   const to = Map.groupBy(ways.filter(({ kind }) => kind !== 'dead'), (way) => way.to);
   const from = Map.groupBy(ways.filter(({ kind }) => kind === 'consumer'), (way) => way.from);
   for (const q of queues) {
     const [ins, outs] = [to.get(`q ${q.name}`) ?? [], from.get(`q ${q.name}`) ?? []];
-    if (ins.length === 1) ins[0].rate = flowing(q, 'publish');
+    if (ins.length === 1 && (!direct || fed.has(ins[0].from))) ins[0].rate = flowing(q, 'publish');
     if (outs.length === 1) outs[0].rate = flowing(q, 'deliver_get');
   }
   for (const way of ways) way.flows = Boolean(way.rate);
@@ -165,7 +170,7 @@ function gather(spots, ways, open) {
     if (ids.length < severalMin || open.has(shape)) continue;
     const all = ids.map((id) => /** @type {Spot} */ (spots.get(id)));
     for (const id of ids) into.set(id, shape) && spots.delete(id);
-    spots.set(shape, { id: shape, kind: 'several', name: `${ids.length} queues: ${all[0].name} …`, to: [], rate: sum(all, 'rate'), flows: all.some(({ flows }) => flows), waiting: sum(all, 'waiting') });
+    spots.set(shape, { id: shape, kind: 'several', name: `${ids.length} queues: ${all[0].name} …`, to: all[0].to, rate: sum(all, 'rate'), flows: all.some(({ flows }) => flows), waiting: sum(all, 'waiting') });
   }
   /** @type {Map<string, Way>} */
   const merged = new Map();

@@ -5,7 +5,7 @@ import { ask, attempt, note } from './dialog.js';
 import { count, counted, rate, time, visible } from './format.js';
 import { may, queueLink } from './place.js';
 import { button, meter, stateOf, tag } from './parts.js';
-import { cut, table } from './table.js';
+import { table } from './table.js';
 import { h } from './tree.js';
 
 /**
@@ -124,5 +124,5 @@ export async function jobsOf(q, signal) {
 export const jobs = {
   title: 'Jobs',
   load: (at) => get('jobs', null, at.signal),
-  view: (list, at) => table(at, 'Jobs', cut(at, list.filter((/** @type {Json} */ j) => !at.vhost || j.vhost === at.vhost)), [{ head: 'Virtual host', sort: 'vhost', show: (j) => visible(j.vhost) }, ...jobColumns(at)]),
+  view: (list, at) => table(at, 'Jobs', list.filter((/** @type {Json} */ j) => !at.vhost || j.vhost === at.vhost), [{ head: 'Virtual host', sort: 'vhost', show: (j) => visible(j.vhost) }, ...jobColumns(at)]),
 };

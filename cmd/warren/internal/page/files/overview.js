@@ -28,7 +28,7 @@ export const overview = {
     rangeChoice(at),
     nodes && section('Nodes', plainTable('Nodes', nodeColumns, nodes)),
     all.listeners && section('Ports', h('ul', { class: 'ports' }, all.listeners.map((/** @type {Json} */ l) =>
-      h('li', null, h('b', null, l.protocol), ` ${l.ip_address}:${l.port}`, l.tls && ' with TLS', nodes?.length > 1 && h('small', null, ` ${l.node}`))))),
+      h('li', null, h('b', null, l.protocol), ` ${l.ip_address.includes(':') ? `[${l.ip_address}]` : l.ip_address}:${l.port}`, l.tls && ' with TLS', nodes?.length > 1 && h('small', null, ` ${l.node}`))))),
   ],
 };
 

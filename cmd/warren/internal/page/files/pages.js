@@ -61,7 +61,8 @@ const nowhere = { title: 'Nothing here', load: async () => ({}), view: () => 'Th
 
 /** @param {string[]} path @returns {Promise<Page>} */
 export async function pageOf(path) {
-  const page = (path.length > 1 && objects[path[0]]) || lists[path[0] ?? ''];
+  const [kind = ''] = path;
+  const page = (path.length > 1 ? [objects, lists] : [lists]).find((pages) => Object.hasOwn(pages, kind))?.[kind];
   try {
     return page ? await page() : nowhere;
   } catch {

@@ -5,7 +5,7 @@ import { ask } from './dialog.js';
 import { count, counted, visible } from './format.js';
 import { may } from './place.js';
 import { button, pairs } from './parts.js';
-import { cut, table } from './table.js';
+import { table } from './table.js';
 import { h } from './tree.js';
 
 /**
@@ -20,7 +20,7 @@ const page = (kind, title, tag) => ({
   view: (list, at) => {
     const changes = may(at.user, tag);
     const only = at.path[2]; // a link to one of them
-    return table(at, title, cut(at, only ? list.filter((/** @type {Json} */ p) => p.name === only && p.vhost === at.path[1]) : list), [
+    return table(at, title, only ? list.filter((/** @type {Json} */ p) => p.name === only && p.vhost === at.path[1]) : list, [
       { head: 'Virtual host', sort: 'vhost', show: (p) => visible(p.vhost) },
       { head: 'Name', sort: 'name', show: (p) => h('bdi', null, visible(p.name)) },
       { head: 'Names that match', sort: 'pattern', show: (p) => h('code', null, visible(p.pattern)) },

@@ -1,6 +1,6 @@
 // A queue or a stream, with its messages, and what can be done to it.
 
-import { get, path, send } from './api.js';
+import { get, getBindings, path, send } from './api.js';
 import { bind, bindingTable } from './bindings.js';
 import { lengthChart, rangeChoice, rateChart } from './chart.js';
 import { consumerColumns } from './connections.js';
@@ -26,7 +26,7 @@ export const queue = {
   title: 'Queue',
   load: async (at) => {
     const own = path('queues', at.path[1], at.path[2]);
-    const [q, bindings, jobs] = await Promise.all([get(own, ages(at.query), at.signal), get(`${own}/bindings`, null, at.signal), jobsOf({ vhost: at.path[1], name: at.path[2] }, at.signal)]);
+    const [q, bindings, jobs] = await Promise.all([get(own, ages(at.query), at.signal), getBindings(`${own}/bindings`, at.signal), jobsOf({ vhost: at.path[1], name: at.path[2] }, at.signal)]);
     return { q, bindings, jobs };
   },
   view: ({ q, bindings, jobs }, at) => [

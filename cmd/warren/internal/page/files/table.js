@@ -16,7 +16,7 @@ import { h } from './tree.js';
  * @property {string} head
  * @property {string} [sort] the field that it is sorted by, as a path
  * @property {(row: Json) => Child} show
- * @property {(row: Json) => unknown} [text] what a file gets; the field if nothing is said
+ * @property {(row: Json) => unknown} [text] what a file gets and the filter sees; the field if nothing is said
  * @property {boolean} [number]
  * @property {boolean} [wide] it holds sentences
  * @property {boolean} [extra] shown when it is chosen
@@ -47,12 +47,12 @@ export async function listed(at, path, more) {
   }
 }
 
-/** Makes a page of a list that is here. @param {Place} at @param {Json[]} rows @returns {Cut} */
-export function cut(at, rows) {
+/** Makes a page of a list that is here. @param {Place} at @param {Json[]} rows @param {Column[]} shown the filter looks at these @returns {Cut} */
+function cut(at, rows, shown) {
   const q = at.query;
   const name = q.get('name') ?? '';
   const fits = filterOf(name, q.get('regex') === 'true');
-  const found = rows.filter((row) => !name || Object.values(row).some((value) => typeof value === 'string' && fits(value)));
+  const found = rows.filter((row) => !name || cells(row, shown).some((value) => typeof value === 'string' && fits(value)));
   const by = q.get('sort');
   if (by) found.sort((a, b) => compare(dig(a, by), dig(b, by)));
   if (q.get('reverse') === 'true') found.reverse();
@@ -62,6 +62,9 @@ export function cut(at, rows) {
   const page = Math.min(pages, Number(q.get('page') ?? 1));
   return { items: found.slice((page - 1) * size, page * size), page, page_count: pages, filtered_count: found.length, total_count: rows.length };
 }
+
+/** What a row has in some columns. @param {Json} row @param {Column[]} columns @returns {unknown[]} */
+const cells = (row, columns) => columns.map(({ sort, text }) => (text ? text(row) : sort ? dig(row, sort) : ''));
 
 /** Tells what a filter lets through. @param {string} wanted @param {boolean} regex @returns {(text: string) => boolean} */
 function filterOf(wanted, regex) {
@@ -84,13 +87,14 @@ export const dig = (value, path) => path.split('.').reduce((inner, name) => inne
  * Shows a page of a list, with what chooses it.
  * @param {Place} at
  * @param {string} what of what it is a list, as the heading says it
- * @param {Cut} list
+ * @param {Cut | Json[]} rows a page from the broker, or a whole list
  * @param {Column[]} columns
  * @param {Child} [actions] buttons beside the heading
  */
-export function table(at, what, list, columns, actions) {
+export function table(at, what, rows, columns, actions) {
   const chosen = chosenColumns(at, what, columns);
   const shown = columns.filter(({ head }) => chosen.has(head));
+  const list = Array.isArray(rows) ? cut(at, rows, shown) : rows;
   const { filtered_count: found, total_count: all } = list;
   return h('section', { class: 'list', 'aria-label': what },
     h('header', null,
@@ -190,7 +194,7 @@ async function saveAll(at, what, columns) {
       pages = part.page_count;
       rows.push(...part.items);
     }
-    saveTable(what, columns.map(({ head }) => head), rows.map((row) => columns.map(({ sort, text }) => (text ? text(row) : sort ? dig(row, sort) : ''))));
+    saveTable(what, columns.map(({ head }) => head), rows.map((row) => cells(row, columns)));
   } catch (error) {
     note(explain(error), true);
   }

@@ -59,13 +59,20 @@ export function draw(host, ...children) {
     const node = before && fits(before, child) ? before : create(child, host);
     if (node === before) change(node, child);
     if (node === at) at = node.nextSibling;
-    else host.insertBefore(node, at);
+    else place(host, node, at);
   }
   while (at) {
     const next = at.nextSibling;
     at.remove();
     at = next;
   }
+}
+
+/** Puts a node in front of another. What is moved loses the focus, and gets it back. @param {Element} host @param {Node} node @param {Node | null} next */
+function place(host, node, next) {
+  const focused = /** @type {HTMLElement | null} */ (document.activeElement);
+  host.insertBefore(node, next);
+  if (node.contains(focused)) focused?.focus({ preventScroll: true });
 }
 
 /**

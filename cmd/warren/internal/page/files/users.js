@@ -5,7 +5,7 @@ import { ask } from './dialog.js';
 import { counted, visible } from './format.js';
 import { go, link } from './place.js';
 import { button, facts, heading, pairs, section, tag } from './parts.js';
-import { cut, plainTable, table } from './table.js';
+import { plainTable, table } from './table.js';
 import { h } from './tree.js';
 
 /**
@@ -22,7 +22,7 @@ export const users = {
     const [list, permissions] = await Promise.all([get('users', null, at.signal), get('permissions', null, at.signal)]);
     return list.map((/** @type {Json} */ u) => ({ ...u, vhosts: permissions.filter((/** @type {Json} */ p) => p.user === u.name).map((/** @type {Json} */ p) => p.vhost) }));
   },
-  view: (list, at) => table(at, 'Users', cut(at, list), [
+  view: (list, at) => table(at, 'Users', list, [
     { head: 'Name', sort: 'name', show: (u) => link(['users', u.name]) },
     { head: 'Tags', sort: 'tags', show: (u) => u.tags.map((/** @type {string} */ t) => tag(visible(t))) },
     { head: 'Virtual hosts', show: (u) => (u.vhosts.length > 0 ? u.vhosts.map(visible).join(', ') : tag('none', 'They cannot use any virtual host', 'warn')), text: (u) => u.vhosts.join(' ') },

@@ -7,7 +7,7 @@ import { ages } from './first.js';
 import { count, counted, rate, visible } from './format.js';
 import { go, link, may } from './place.js';
 import { button, facts, heading, tag } from './parts.js';
-import { cut, table } from './table.js';
+import { table } from './table.js';
 import { permissionTables } from './users.js';
 import { h } from './tree.js';
 
@@ -23,7 +23,7 @@ const shown = ['name', 'description', 'tags', 'encrypted', 'default_queue_type',
 export const vhosts = {
   title: 'Virtual Hosts',
   load: (at) => get('vhosts', { columns: shown, ...recent('lengths') }, at.signal),
-  view: (list, at) => table(at, 'Virtual Hosts', cut(at, list), [
+  view: (list, at) => table(at, 'Virtual Hosts', list, [
     { head: 'Name', sort: 'name', show: (v) => (may(at.user, 'administrator') ? link(['vhosts', v.name]) : visible(v.name)) },
     { head: 'Description', sort: 'description', show: (v) => visible(v.description ?? '') },
     { head: 'Tags', show: (v) => [(v.tags ?? []).map((/** @type {string} */ t) => tag(visible(t))), sealed(v)] },
