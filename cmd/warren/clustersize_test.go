@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -124,7 +123,9 @@ func placeBySize(t *testing.T, c *trio) {
 
 // TestANewQueueIsNotPutOnANodeThatHasJustDied, and still has its lease: one with a single copy would wait there for the node's return.
 func TestANewQueueIsNotPutOnANodeThatHasJustDied(t *testing.T) {
-	c := startTrio(t)
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3), metrics: "127.0.0.1:0"}
+	c.hold(3)
+	c.start()
 	ch := c.nodes[0].channel()
 	must(t, ch.Confirm(false))
 	declare := func(name string) {
@@ -133,10 +134,12 @@ func TestANewQueueIsNotPutOnANodeThatHasJustDied(t *testing.T) {
 	}
 	declare("first")
 	within(t, clusterPatience, "each node has a group of its own", func() bool { return len(c.loneGroups()) == len(c.nodes) })
-	lost := func() int { return strings.Count(c.nodes[0].stdout.String(), "there is no connection to a node") }
-	before := lost()
+	misses := func(nodes int) func() bool { // the log tells of a broken connection before the broker knows
+		return func() bool { return metric(t, "unreachable_cluster_peers_count", c.nodes[0]) == nodes }
+	}
+	within(t, clusterPatience, "all are connected", misses(0))
 	c.nodes[2].kill()
-	within(t, clusterPatience, "the connection breaks", func() bool { return lost() > before })
+	within(t, clusterPatience, "the connection breaks", misses(1))
 	for i := range 9 {
 		declare(fmt.Sprint("q", i))
 	}
