@@ -19,6 +19,7 @@ import (
 const slapdProgram = "/usr/sbin/slapd"
 
 // people are in the directory; their passwords are their names and 1. ann is in the group admins, bob in staff by way of team.
+// Two people are called twin.
 const people = `dn: dc=example,dc=com
 objectClass: dcObject
 objectClass: organization
@@ -43,6 +44,20 @@ uid: bob
 cn: Bob, the builder
 sn: B
 userPassword: bob1
+
+dn: cn=Castor,ou=people,dc=example,dc=com
+objectClass: inetOrgPerson
+uid: twin
+cn: Castor
+sn: T
+userPassword: twin1
+
+dn: cn=Pollux,ou=people,dc=example,dc=com
+objectClass: inetOrgPerson
+uid: twin
+cn: Pollux
+sn: T
+userPassword: twin1
 
 dn: cn=broker,dc=example,dc=com
 objectClass: organizationalRole
@@ -237,6 +252,9 @@ auth_ldap.queries.tags = [{management, {in_group_nested, "cn=team,ou=groups,dc=e
 		if _, err := e.dial(name, "bob1", "/"); err == nil {
 			t.Errorf("%q is in", name)
 		}
+	}
+	if _, err := e.dial("twin", "twin1", "/"); err == nil || strings.Contains(err.Error(), "access to vhost") {
+		t.Errorf("a name that two people have is taken for one of them: %v", err)
 	}
 }
 
