@@ -321,15 +321,17 @@ func TestDetailed(t *testing.T) {
 			t.Errorf("%s was not asked for", name)
 		}
 	}
-	if page := read(t, base+"family=queue_coarse_metrics&vhost=other"); len(page["rabbitmq_detailed_queue_messages"].GetMetric()) != 0 {
-		t.Error("queues of another vhost")
+	for _, filter := range []string{"vhost=other", "vhost=a;b", "queue=a;b"} {
+		if page := read(t, base+"family=queue_coarse_metrics&"+filter); len(page["rabbitmq_detailed_queue_messages"].GetMetric()) != 0 {
+			t.Errorf("%s shows other queues", filter)
+		}
 	}
 	page = read(t, base+"family=vhost_status&family=exchange_bindings&family=connection_churn_metrics&family=node_metrics")
 	if sum(t, page, "rabbitmq_cluster_vhost_status", "vhost=/") != 1 || sum(t, page, "rabbitmq_detailed_connections_opened_total") != 1 {
 		t.Error("vhost or connections are wrong")
 	}
 	sum(t, page, "rabbitmq_cluster_exchange_bindings", "exchange=amq.topic", "type=topic")
-	for _, query := range []string{"queue=(", "queue=a&queue=b", "queue=" + strings.Repeat("x", 2000)} {
+	for _, query := range []string{"queue=(", "queue=a&queue=b", "vhost=100%", "queue=" + strings.Repeat("x", 2000)} {
 		answer := must[*http.Response](t)(http.Get(base + query))
 		answer.Body.Close()
 		if answer.StatusCode != 400 {

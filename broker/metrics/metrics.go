@@ -18,6 +18,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -246,7 +247,10 @@ type filter struct {
 }
 
 func readFilter(r *http.Request) (f filter, err error) {
-	query := r.URL.Query()
+	query, err := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "%3B")) // Go takes no semicolon
+	if err != nil {
+		return f, fmt.Errorf("the query is invalid: %w", err)
+	}
 	f.families, f.vhosts = map[string]bool{}, query["vhost"]
 	for _, name := range query["family"] {
 		f.families[name] = true
