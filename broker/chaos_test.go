@@ -38,7 +38,6 @@ func TestConnectionsThatEndInTheMiddleOfEverything(t *testing.T) {
 		})
 	}
 	all.Wait()
-	keeper.wait(patience) // it was not waiting for anything until now
 	for _, q := range queues {
 		eventually(t, "no consumer is left on "+q, func() bool { _, consumers := keeper.count(1, q); return consumers == 0 })
 	}
@@ -46,7 +45,6 @@ func TestConnectionsThatEndInTheMiddleOfEverything(t *testing.T) {
 	eventually(t, "every confirmed message is there, or was acknowledged", func() bool {
 		for _, q := range queues {
 			for {
-				keeper.wait(patience) // for each: there are 20,000
 				_, body, ok := keeper.get(1, q, true)
 				if !ok {
 					break

@@ -20,6 +20,7 @@ type client struct {
 	conn     net.Conn
 	in       []byte
 	frameMax uint32
+	patience time.Duration // for each write, and each frame that is read
 }
 
 // dial connects and says nothing.
@@ -29,18 +30,15 @@ func dial(t testing.TB, b *broker.Broker) *client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &client{t: t, conn: conn, frameMax: 1 << 30}
+	c := &client{t: t, conn: conn, frameMax: 1 << 30, patience: patience}
 	t.Cleanup(func() { c.conn.Close() })
-	c.wait(patience)
+	c.renew()
 	return c
 }
 
-// wait bounds everything that the client does from now on.
-func (c *client) wait(d time.Duration) {
-	c.t.Helper()
-	if err := c.conn.SetDeadline(time.Now().Add(d)); err != nil {
-		c.t.Fatal(err)
-	}
+// renew begins the client's patience anew. It is for a step, because a whole test may take any time on a busy machine.
+func (c *client) renew() {
+	_ = c.conn.SetDeadline(time.Now().Add(c.patience)) // if it has ended, the step says so
 }
 
 // tuned is what a client asks for in its handshake.
@@ -104,6 +102,7 @@ func (c *client) channel(number uint16) {
 
 func (c *client) write(octets []byte) {
 	c.t.Helper()
+	c.renew()
 	if _, err := c.conn.Write(octets); err != nil {
 		c.t.Fatalf("writing: %v", err)
 	}
@@ -146,6 +145,7 @@ func (c *client) publish(channel uint16, messages ...message) {
 
 // next reads one frame; its payload is the caller's. Heartbeats are stepped over.
 func (c *client) next() (protocol.Frame, error) {
+	c.renew()
 	for {
 		f, n, err := protocol.ParseFrame(c.in, 1<<30)
 		if err != nil {

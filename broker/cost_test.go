@@ -52,7 +52,6 @@ func BenchmarkIdleQueue(b *testing.B) {
 	var heap int64
 	declared := 0
 	for b.Loop() {
-		c.wait(patience)
 		before, _ := held()
 		for range queues {
 			declared++

@@ -172,11 +172,9 @@ func TestDeliveriesToAClientThatDoesNotRead(t *testing.T) {
 	other.send(1, &protocol.BasicConsume{Queue: "q", NoAck: true})
 	expect[*protocol.BasicConsumeOk](other, 1)
 	for range ready {
-		other.wait(patience) // for each: they are 100 MiB
 		other.delivery(1)
 	}
 	for range count - ready { // and the deaf one gets its own, when it reads at last
-		deaf.wait(patience)
 		deaf.delivery(1)
 	}
 }

@@ -88,7 +88,6 @@ func BenchmarkWhatALoopLeavesBehind(b *testing.B) {
 			before, _ := held()
 			i := 0
 			for ; b.Loop(); i++ {
-				c.wait(patience)
 				round(c, i)
 			}
 			after, _ := held()

@@ -321,10 +321,12 @@ func TestThousandsOfQueuesDeadLetterAgainAndAgain(t *testing.T) {
 	dying := protocol.Table{{Key: "x-max-length", Value: int32(0)}, {Key: "x-dead-letter-exchange", Value: ""}, {Key: "x-dead-letter-routing-key", Value: "dead"}}
 	for i := range queues {
 		c.send(1, &protocol.QueueDeclare{Queue: fmt.Sprint(i), Arguments: dying.Raw(), NoWait: true})
+		if i%atOnce == 0 {
+			c.count(1, "dead") // no step waits for all of them
+		}
 	}
 	c.consume(1, protocol.BasicConsume{Queue: "dead", NoAck: true})
 	for first := 0; first < rounds*queues; first += atOnce {
-		c.wait(patience) // for each burst: all of them take as long on a busy machine
 		due := map[string]bool{}
 		for i := first; i < first+atOnce; i++ {
 			c.publish(1, message{key: fmt.Sprint(i % queues), body: fmt.Sprint(i)})

@@ -206,7 +206,6 @@ func TestASlowDiskHoldsBackWhoDeclares(t *testing.T) {
 	other.quiet(1)
 	disk.Lift()
 	for range count {
-		c.wait(patience)
 		expect[*protocol.ExchangeDeclareOk](c, 1)
 		expect[*protocol.BasicQosOk](c, 1)
 	}

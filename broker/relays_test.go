@@ -242,7 +242,7 @@ func TestWhoUnbindsGoesOnConsuming(t *testing.T) {
 // TestWhatRemovesNothingWaitsForNoMessage though the exchange makes no progress.
 func TestWhatRemovesNothingWaitsForNoMessage(t *testing.T) {
 	c := jammed(t, start(t), 3)
-	c.wait(4 * time.Second) // less than such an exchange is waited for
+	c.patience = 4 * time.Second // less than such an exchange is waited for
 	c.send(1, &protocol.QueueUnbind{Exchange: "once", Queue: "q"})
 	expect[*protocol.QueueUnbindOk](c, 1)
 	c.send(1, &protocol.ExchangeDelete{Exchange: "once", IfUnused: true})
