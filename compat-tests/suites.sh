@@ -58,7 +58,7 @@ one_of() {
 	echo "^($(paste -sd'|'))\$"
 }
 
-# With recovery on, a call of amqp091-go 1.16.0 picks the place where it waits only after it has sent its request. If the refusal
+# With recovery on, a call of amqp091-go 1.17.0 picks the place where it waits only after it has sent its request. If the refusal
 # comes before that, it waits on the reopened channel, takes its open-ok or nothing, and the client hangs. This test has such a call.
 racy_client_test=TestConnectionRecoverySkipAndContinueNoInfiniteLoop
 

@@ -87,9 +87,14 @@ func (c *client) must(err error, what string, args ...any) {
 // since4 skips what RabbitMQ does in this way only since version 4, on one that is older.
 func (c *client) since4() {
 	c.t.Helper()
-	if version, _ := c.conn.Properties["version"].(string); strings.HasPrefix(version, "3.") {
-		c.t.Skipf("RabbitMQ %s does this in another way than RabbitMQ 4", version)
+	if c.before4() {
+		c.t.Skipf("RabbitMQ %s does this in another way than RabbitMQ 4", c.conn.Properties["version"])
 	}
+}
+
+func (c *client) before4() bool {
+	version, _ := c.conn.Properties["version"].(string)
+	return strings.HasPrefix(version, "3.")
 }
 
 var names atomic.Uint64

@@ -151,11 +151,6 @@ func TestPrefetchDoesNotHoldAutomaticAcknowledgement(t *testing.T) {
 	equal(t, "ready after the channel closed", messages, 0)
 }
 
-func TestPrefetchSizeIsNotImplemented(t *testing.T) {
-	t.Parallel()
-	wantRefusal(t, connect(t).Qos(0, 1000, false), amqp.NotImplemented, "prefetch_size!=0")
-}
-
 func TestPrefetchOneGivesWorkToTheIdle(t *testing.T) {
 	t.Parallel()
 	c, busy, idle := connect(t), connect(t), connect(t)

@@ -2,7 +2,7 @@ module github.com/warrenmq/warren/compat-tests/go
 
 go 1.26.0
 
-require github.com/rabbitmq/amqp091-go v1.16.0
+require github.com/rabbitmq/amqp091-go v1.17.0
 
 require (
 	github.com/ThreeDotsLabs/watermill v1.5.2

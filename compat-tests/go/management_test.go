@@ -236,7 +236,7 @@ func TestManagementLimits(t *testing.T) {
 	m.must(changed, remove, "/vhost-limits/"+inPath+"/max-queues", nil)
 	if all, _ := m.get("/vhost-limits").([]any); !slices.ContainsFunc(all, func(row any) bool {
 		left, listed := follow(row, "value").(object)
-		return follow(row, "vhost") == vhost && listed && len(left) == 0
+		return follow(row, "vhost") == vhost && (listed && len(left) == 0 || c.before4()) // RabbitMQ 3 shows an empty list
 	}) {
 		t.Errorf("a vhost whose last limit is gone is not listed: %v", all)
 	}
@@ -394,6 +394,7 @@ func TestNumbersMayBeText(t *testing.T) {
 
 func TestQueueWithoutStatisticsShowsTotalsIfAsked(t *testing.T) {
 	t.Parallel()
+	connect(t).since4()
 	m := manage(t)
 	vhost, inPath := m.vhost()
 	path := "/queues/" + inPath + "/q"

@@ -275,9 +275,10 @@ func TestPolicySetsTheDeliveryLimit(t *testing.T) {
 	m, c := manage(t), connect(t)
 	dead := c.queue(nil)
 	q := c.quorumQueue(amqp.Table{"x-delivery-limit": 10, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
+	c.fill(q, "over", "poison")
 	m.setPolicy("policies", q, policy{definition: object{"delivery-limit": 3}})
-	m.setPolicy("operator-policies", q, policy{definition: object{"delivery-limit": 1}})
-	c.fill(q, "poison")
+	m.setPolicy("operator-policies", q, policy{definition: object{"delivery-limit": 1, "max-length": 1}})
+	equal(t, "what shows that the queue has both", string(c.get(dead).Body), "over")
 	for range 2 {
 		c.must(c.get(q).Reject(true), "basic.reject")
 	}

@@ -255,6 +255,13 @@ def test_channel_error_has_code_and_words(connect, unique):
     assert connection.channel().queue_declare(queue="", exclusive=True).method.message_count == 0
 
 
+def test_prefetch_size_is_not_implemented(connect):
+    with pytest.raises(pika.exceptions.ConnectionClosedByBroker) as refusal:
+        connect().channel().basic_qos(prefetch_size=1000)
+    assert refusal.value.reply_code == 540
+    assert "prefetch_size!=0" in refusal.value.reply_text
+
+
 def test_consume_generator_and_cancel(connect):
     channel = connect().channel()
     queue = channel.queue_declare(queue="", exclusive=True).method.queue
