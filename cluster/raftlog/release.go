@@ -28,7 +28,7 @@ func (h *Host) Release(group, node, term uint64, closed bool, done func(free boo
 	}
 	m.worker.call(func() {
 		free := !m.closed && m.leading && m.leadAnnounced && m.raft.BasicStatus().GetTerm() >= term && m.release(node, closed)
-		done(free && m.mayReplace(node, closed))
+		done(free && m.holds == 0 && m.mayReplace(node, closed)) // the answer is a message too: see holdMessages
 		if free && m.searching {
 			m.tellNotNeeded(node)
 		}

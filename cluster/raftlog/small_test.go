@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -231,4 +232,26 @@ func TestACopyIsReadBeforeItIsTheOnlyOne(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestARemovalReleasesNobodyBeforeItsCommitIsSynced: after a power failure, the leader would wait for the vote of a copy that is gone.
+func TestARemovalReleasesNobodyBeforeItsCommitIsSynced(t *testing.T) {
+	s := beginSmall(t)
+	s.pair()
+	s.damage()
+	s.reach(2)
+	s.first.member.searchCopy()
+	s.first.host.Release(theGroup, 2, 0, false, func(bool) {})
+	must(t, s.stage.settle())
+	must(t, s.stage.carry(1, 2, 100))
+	s.first.hang.set(true)
+	must(t, s.stage.carry(2, 1, 100))
+	if !s.first.member.votesAlone() {
+		t.Fatalf("the removal is not applied:\n%s", s.status())
+	}
+	if said, err := s.release(1, 2, 0); said == "true\n" {
+		must(t, errors.Join(err, s.second.empty(s.random)))
+	}
+	s.restart(s.first)
+	s.wantLed(s.first, 1)
 }
