@@ -100,6 +100,11 @@ func (m *member) applyConfChanges(r *round, list []confChange) {
 			m.logger.Info().Msg("this node is no longer a member of the group")
 			m.tellCommitted(r) // before it drops its copy: the others need its vote until they know
 		}
+		if m.log.soleVoter(m.host.Node) { // it must not refuse any more because of damage
+			if m.publishStatus(); m.unfit() {
+				m.damaged(m.Damage())
+			}
+		}
 	}
 }
 

@@ -173,19 +173,14 @@ func (m *member) damaged(err error) {
 	if err = damage(err); !errors.Is(err, oplog.ErrDamaged) {
 		return
 	}
-	alone := m.votesAlone()
-	if !alone && errors.Is(err, errLeftOut) { // each member in turn would refuse, and none would be left to lead
-		return
-	}
 	m.mu.Lock()
-	first := m.refuses == nil
+	alone, first := m.votesAlone(), false
 	switch {
 	case alone:
-		if first = first && m.partialDamage == nil; first {
-			m.partialDamage = fmt.Errorf("%w: %w", oplog.ErrPartly, err)
-		}
-	case first:
-		m.refuses = err
+		first = m.refuses != nil || m.partialDamage == nil
+		m.refuses, m.partialDamage = nil, cmp.Or(m.partialDamage, fmt.Errorf("%w: %w", oplog.ErrPartly, err))
+	case m.refuses == nil && !errors.Is(err, errLeftOut): // for that, each member in turn would refuse, and none would be left to lead
+		m.refuses, first = err, true
 	}
 	m.mu.Unlock()
 	switch {

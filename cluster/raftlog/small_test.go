@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/keys"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -254,4 +255,18 @@ func TestARemovalReleasesNobodyBeforeItsCommitIsSynced(t *testing.T) {
 	}
 	s.restart(s.first)
 	s.wantLed(s.first, 1)
+}
+
+// TestAMemberThatIsLeftAloneServesDespiteDamage that it met while others still voted: nobody can take over, or send it a copy.
+func TestAMemberThatIsLeftAloneServesDespiteDamage(t *testing.T) {
+	s := beginSmall(t)
+	s.pair()
+	m := s.first.member
+	m.searchCopy()
+	s.reach(1)
+	must(t, s.first.tick())
+	m.damaged(entries.ErrDamaged)
+	if s.wantLed(s.first, 1); !errors.Is(m.Damage(), oplog.ErrPartly) {
+		t.Errorf("damage: %v", m.Damage())
+	}
 }
