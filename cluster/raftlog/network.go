@@ -84,6 +84,8 @@ func (w *worker) tick(passed uint64) {
 		m.log.reread.tick()
 		if w.ticks%viewTicks == 0 {
 			m.askIfMember(&r)
+			m.changed = true
+			r.touch(m)
 		}
 		if !m.leading || !m.log.alone(m.host.Node) {
 			m.shareCommitted(&r)
@@ -125,9 +127,6 @@ func (m *member) tick() {
 	default:
 		m.yieldToQuicker()
 		m.yieldIfStuck()
-	}
-	if m.worker.ticks%viewTicks == 0 {
-		m.changed = true
 	}
 }
 

@@ -270,3 +270,20 @@ func TestAMemberThatIsLeftAloneServesDespiteDamage(t *testing.T) {
 		t.Errorf("damage: %v", m.Damage())
 	}
 }
+
+// TestTheStatusKeepsUp, also of a member that is alone, and of one that is damaged.
+func TestTheStatusKeepsUp(t *testing.T) {
+	s := beginSmall(t)
+	check := func(a *actor) {
+		t.Helper()
+		s.write(1, 1)
+		must(t, s.run(viewTicks))
+		if got := a.host.Status()[0]; got.Last != s.first.member.log.last {
+			t.Errorf("the log ends at %d; node %d says %+v", s.first.member.log.last, a.id, got)
+		}
+	}
+	check(s.first)
+	s.pair()
+	s.damage()
+	check(s.second)
+}
