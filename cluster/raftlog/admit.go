@@ -124,7 +124,7 @@ func (m *member) maySendSnapshot(node uint64) bool {
 		m.release(node, true)
 		return false
 	}
-	return m.raft.BasicStatus().Applied >= min(m.log.lastChange, m.log.last)
+	return m.raft.BasicStatus().Applied >= m.log.lastChange
 }
 
 // reportStaleCopy is called when a leader knows this member to have entries that it lacks: the stored data is a stale copy. The member

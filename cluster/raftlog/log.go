@@ -28,7 +28,7 @@ type raftLog struct {
 	compacted  struct{ index, term uint64 } // entries up to here are unavailable to raft
 	last       uint64
 	lastTerm   uint64
-	lastChange uint64          // no later entry changes the members
+	lastChange uint64          // at most last; no later entry changes the members
 	time       int64           // of the newest entry when the log was opened
 	recent     []*raftpb.Entry // last-len(recent)+1 .. last
 	bytes      int             // of recent
@@ -157,7 +157,7 @@ func (l *raftLog) append(list []*raftpb.Entry) {
 	if first > l.last+1 {
 		bug("entry %d does not follow %d", first, l.last)
 	}
-	l.recent = append(l.recent, list...)
+	l.recent, l.lastChange = append(l.recent, list...), min(l.lastChange, first-1)
 	for _, e := range list {
 		l.bytes += len(e.GetData())
 		if e.GetType() != raftpb.EntryNormal {
@@ -196,7 +196,7 @@ func (l *raftLog) compact(index uint64) error {
 func (l *raftLog) replace(s *entries.Store, head *entries.Head, conf *raftpb.ConfState) {
 	l.entries, l.head, l.conf, l.confIndex = s, head, conf, head.Index
 	l.compacted.index, l.compacted.term = head.Index, head.Term
-	l.last, l.lastTerm, l.time = head.Index, head.Term, head.Time
+	l.last, l.lastTerm, l.lastChange, l.time = head.Index, head.Term, head.Index, head.Time
 	l.recent, l.bytes = nil, 0
 }
 

@@ -142,3 +142,34 @@ func TestAKeptCopyForgetsMembersThatOnlyItsLogNames(t *testing.T) {
 		t.Error(p.status())
 	}
 }
+
+// TestACommitIsHeldAlthoughTheLogWasCutShort: a member that starts takes any of its entries for a change of members. It must not wait for
+// those that are replaced, or it would announce the commit of an earlier change before that is synced.
+func TestACommitIsHeldAlthoughTheLogWasCutShort(t *testing.T) {
+	p := staged(t, Options{})
+	a := p.stage.actors[1]
+	p.cut([]uint64{1}, true)
+	must(t, a.host.Reach(theGroup, []uint64{1, 2}))
+	for a.member.searchCopy(); a.member.log.lastChange <= a.member.log.hard.Commit; {
+		must(t, a.tick())
+	}
+	removal, term := a.member.log.last, a.member.term
+	for range 5 {
+		p.write(1, 1)
+	}
+	p.restart(a)
+	receive := func(kind raftpb.MessageType, in uint64, message *raftpb.Message) {
+		message.Type, message.From, message.To, message.Term = &kind, new(uint64(2)), &a.id, &in
+		a.host.Receive(2, encoded(message))
+		must(t, p.stage.settle())
+	}
+	receive(raftpb.MsgApp, term+1, &raftpb.Message{Index: &removal, LogTerm: &term, Entries: []*raftpb.Entry{{Index: new(removal + 1), Term: new(term + 1)}}})
+	receive(raftpb.MsgTimeoutNow, term+1, &raftpb.Message{})
+	receive(raftpb.MsgVoteResp, term+2, &raftpb.Message{})
+	p.cut([]uint64{1}, false)
+	a.hang.set(true)
+	receive(raftpb.MsgAppResp, term+2, &raftpb.Message{Index: new(removal + 2)})
+	if sent := len(p.stage.link(1, 2).messages); sent > 0 || a.member.log.hard.Commit != removal+2 {
+		t.Errorf("%d packets are sent:\n%s", sent, p.status())
+	}
+}
