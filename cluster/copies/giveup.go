@@ -19,17 +19,16 @@ type round struct {
 
 // agreed reports whether all groups have just confirmed that they would stay available without this node. While one says no, only that one
 // is asked: each yes keeps the other members from leaving for some seconds, and two damaged nodes must not wait for each other.
-func (c *Copies) agreed() bool {
-	served := c.Groups.Served()
-	for _, damage := range served {
-		if damage != nil { // a damaged copy is given up first
+func (c *Copies) agreed(l *Layout) bool {
+	for id := range c.Damage() {
+		if l.Holds(id, c.Node) && !c.spoilt[id] { // a damaged copy is given up first, open or not
 			c.round.refused = true
 			return false
 		}
 	}
 	for {
 		if c.round.refused && len(c.round.left) == 0 {
-			*c.round = round{left: slices.Sorted(maps.Keys(served))}
+			*c.round = round{left: slices.Sorted(maps.Keys(c.Groups.Served()))}
 		}
 		if len(c.round.left) == 0 {
 			return true
@@ -66,7 +65,7 @@ func (c *Copies) mayGiveUp(l *Layout) bool {
 		c.readAll() // a damaged copy must not count as good while this node waits, or another gives up an intact one
 	}
 	c.Member.Spare() // repeated in case the node was revived; a leader releases a copy only after leading for a while
-	return c.reading.Load() == 0 && c.agreed()
+	return c.reading.Load() == 0 && c.agreed(l)
 }
 
 // giveUp begins to give up all groups if the node must, and calls Member.Anew once all are given up.
@@ -106,8 +105,12 @@ func (c *Copies) needed(l *Layout) (needed bool) {
 		if l.Holds(id, c.Node) && c.inReserve(id, l) { // it cannot be given up together with the others
 			return true
 		}
+		if !l.Holds(id, c.Node) { // a group that moves away may not have left yet; its only copy counts even if it cannot be opened
+			moving = moving || c.serves(id) || l.Of(id).From == c.Node
+			continue
+		}
 		members := len(l.Of(id).Members)
-		if !l.Holds(id, c.Node) || members >= 3 {
+		if members >= 3 {
 			continue
 		}
 		if members > 1 || damage[id] != nil {
@@ -119,9 +122,6 @@ func (c *Copies) needed(l *Layout) (needed bool) {
 			return true
 		}
 		moving = true
-	}
-	for id := range c.Groups.Served() { // groups that are moving away have not left yet
-		moving = moving || !l.Holds(id, c.Node)
 	}
 	if moving {
 		c.Member.Spare()

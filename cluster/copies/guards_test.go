@@ -2,6 +2,7 @@ package copies
 
 import (
 	"errors"
+	"strings"
 	"testing"
 )
 
@@ -101,6 +102,59 @@ func TestANodeGivesUpNothingWhileItsReserveIsAwaited(t *testing.T) {
 		n.pass(map[uint64]Place{1: three, 2: {Members: three.Members, Era: 1, Kept: 2, Reserve: reserve}}, 20)
 		if ends := reserve == 0; n.copies.given[1] != ends || n.copies.left != ends {
 			t.Errorf("reserve %d: done was %q", reserve, n.done)
+		}
+	}
+}
+
+// TestANodeGivesUpNothingWhileADamagedCopyIsNeeded, whether that is open or not: it could not finish.
+func TestANodeGivesUpNothingWhileADamagedCopyIsNeeded(t *testing.T) {
+	for name, c := range map[string]struct {
+		place Place
+		open  bool
+	}{
+		"it is open":                    {three, true},
+		"it cannot be opened":           {three, false},
+		"it is the only one, and moves": {Place{Members: []uint64{2}, From: 1}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t, nil)
+			n.stuck, n.served[1], n.free[1], n.stored[2] = errors.New("it stays"), nil, true, errRotten
+			if c.open {
+				n.served[2] = errRotten
+			}
+			if n.pass(map[uint64]Place{1: three, 2: c.place}, 20); n.copies.givesUp != nil {
+				t.Fatalf("done was %q", n.done)
+			}
+			n.free[2], c.place.From = true, 0
+			if n.pass(map[uint64]Place{1: three, 2: c.place}, 20); !n.copies.left {
+				t.Errorf("it stays for ever: done was %q", n.done)
+			}
+		})
+	}
+}
+
+// TestANewEraEndsTheReplacementOfACopy: the node opens the group again, and drops nothing of the new era.
+func TestANewEraEndsTheReplacementOfACopy(t *testing.T) {
+	n := newNode(t, nil)
+	n.served[1], n.free[1] = errRotten, true
+	n.pass(map[uint64]Place{1: three}, 2)
+	n.did("close 1")
+	n.pass(map[uint64]Place{1: {Members: []uint64{1}, Era: 1, Kept: 1}}, 4)
+	n.did("renewed 1", "advance 1 to 1, keep: true, first: []", "open 1 []")
+	n.served[1] = errRotten
+	n.pass(map[uint64]Place{1: {Members: []uint64{1}, Era: 1, Kept: 1}}, 4)
+	n.did()
+}
+
+// TestEachDamageStartsOneSearch, also in a copy that has replaced a damaged one.
+func TestEachDamageStartsOneSearch(t *testing.T) {
+	n := newNode(t, nil)
+	n.free[1] = true
+	for want := 1; want <= 2; want++ {
+		n.served[1] = errRotten
+		n.pass(map[uint64]Place{1: three}, 10)
+		if got := strings.Count(n.logged.String(), "everything else is read too"); got != want {
+			t.Errorf("%d searches for %d damaged copies", got, want)
 		}
 	}
 }
