@@ -43,6 +43,8 @@ type simulation struct {
 	voters   []uint64              // who shall be
 	next     uint64                // number of the next node
 	restless bool                  // members change often, see move
+	asking   map[uint64]uint64     // nodes that ask for their release, with their terms
+	replaced int
 	crashes  int
 	changes  int
 }
@@ -51,7 +53,7 @@ func newSimulation(seed uint64, planted bugs) *simulation {
 	s := &simulation{
 		stage:  newStage(Options{SnapshotBytes: 1500, GarbageBytes: 1500, PartBytes: 256}, newHistory()),
 		random: rand.New(rand.NewPCG(seed, 7)), slow: map[[2]uint64]int{}, down: map[uint64]int{}, hung: map[uint64]int{}, lag: map[uint64]int{}, kept: map[uint64]*vfs.MemFS{},
-		voters: []uint64{1, 2, 3}, next: 4,
+		voters: []uint64{1, 2, 3}, next: 4, asking: map[uint64]uint64{},
 	}
 	s.planted = planted
 	if s.restless = seed%2 == 1 && planted == (bugs{}); s.restless && seed%4 == 1 {
@@ -90,7 +92,7 @@ func (s *simulation) play() (err error) {
 				return err
 			}
 		}
-		if err := errors.Join(s.fault(), s.move(), s.round(3), s.propose()); err != nil {
+		if err := errors.Join(s.fault(), s.move(), s.replace(), s.round(3), s.propose()); err != nil {
 			return err
 		}
 	}
@@ -314,7 +316,7 @@ func (s *simulation) keep() {
 }
 
 func (s *simulation) startOne(a *actor) error {
-	if s.planted.forgetsVote {
+	if delete(s.asking, a.id); s.planted.forgetsVote {
 		if err := a.forgetVote(); err != nil {
 			return err
 		}
@@ -456,7 +458,7 @@ func (s *simulation) describe() (text string) {
 
 // TestSimulation: whatever happens to nodes, disks and links, the history is one that may be.
 func TestSimulation(t *testing.T) {
-	var applied, confirmed, terms, streams, crashes, changes int
+	var applied, confirmed, terms, streams, crashes, changes, replaced int
 	plays := *simulations
 	if testing.Short() {
 		plays /= 6
@@ -468,10 +470,10 @@ func TestSimulation(t *testing.T) {
 			t.Fatalf("seed %d: %v", *simSeed+n, err)
 		}
 		applied, confirmed, terms = applied+s.told.applied, confirmed+len(s.told.confirmed), terms+len(s.told.leaders)
-		streams, crashes, changes = streams+s.streams, crashes+s.crashes, changes+s.changes
+		streams, crashes, changes, replaced = streams+s.streams, crashes+s.crashes, changes+s.changes, replaced+s.replaced
 	}
-	t.Logf("%d seeds: %d batches confirmed, %d entries applied, %d terms with a leader, %d states sent, %d crashes, %d wishes for other members",
-		plays, confirmed, applied, terms, streams, crashes, changes)
+	t.Logf("%d seeds: %d batches confirmed, %d entries applied, %d terms with a leader, %d states sent, %d crashes, %d wishes for other members, %d copies replaced",
+		plays, confirmed, applied, terms, streams, crashes, changes, replaced)
 	if min(confirmed, terms, streams, crashes, changes) < plays {
 		t.Error("that is too little to show anything")
 	}
