@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/warrenmq/warren/store"
+	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -164,9 +165,14 @@ func TestACopyIsAGroupOfItsOwn(t *testing.T) {
 					var err error
 					n.store, err = store.Open("data", store.Options{FS: n.fs, Fatal: func(err error) { t.Error(err) }})
 					c.must(err)
+					b := n.store.NewBatch()
+					entries.New(n.store, 1).SetEra(b, 3)
+					n.store.CommitAndWait(b)
 					c.must(Alone(n.store, 1, as))
 					n.host = NewHost(Options{Node: as, Store: n.store, Clock: n.clock.Load, Fatal: func(err error) { t.Error(err) }, Logger: zerolog.Nop()})
-					n.begins = []uint64{as}
+					if n.begins = []uint64{as}; n.host.StoredEra(1) != 0 {
+						t.Error("a cluster that grows from it would be in another era")
+					}
 					for range 2 {
 						c.open(2)
 						c.wait("it to lead", func() bool {

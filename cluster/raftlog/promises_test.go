@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/warrenmq/warren/store"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // staged is three members, of which the first leads. It ends with the test.
@@ -172,4 +174,123 @@ func TestACommitIsHeldAlthoughTheLogWasCutShort(t *testing.T) {
 	if sent := len(p.stage.link(1, 2).messages); sent > 0 || a.member.log.hard.Commit != removal+2 {
 		t.Errorf("%d packets are sent:\n%s", sent, p.status())
 	}
+}
+
+// TestADeposedLeaderForgetsWhatWaited: the senders have gone to another leader. Nor does what it had in flight hold it up when it leads again.
+func TestADeposedLeaderForgetsWhatWaited(t *testing.T) {
+	p := staged(t, Options{FlightBytes: 1})
+	a := p.stage.actors[1]
+	p.cut([]uint64{1}, true)
+	for session := range uint64(2) { // the second waits for the first
+		must(t, a.propose(oplog.Batch{From: oplog.Origin{Node: 2, Session: session + 2, Seq: 1}, Data: []byte("x")}))
+	}
+	must(t, p.run(3*electionTicks))
+	if err := a.propose(oplog.Batch{Data: []byte("x")}); !errors.Is(err, oplog.ErrNotLeading) {
+		t.Errorf("without a majority: %v", err)
+	}
+	p.cut([]uint64{1}, false)
+	must(t, errors.Join(p.run(electionTicks), p.transfer(1), p.run(electionTicks)))
+	p.write(1, 1)
+	if must(t, p.run(1)); a.machine.state.Count != 1 {
+		t.Error(p.status())
+	}
+}
+
+// TestANewLeaderReleasesNoVoterAtOnce, although that has acknowledged nothing to it: it did to the leader before.
+func TestANewLeaderReleasesNoVoterAtOnce(t *testing.T) {
+	p := staged(t, Options{})
+	next := p.stage.actors[2].member
+	must(t, errors.Join(p.stage.actors[3].crash(p.random, 100), p.transfer(2), p.run(heartbeatTicks)))
+	next.searchCopy()
+	for range electionTicks {
+		said, err := p.release(2, 3, 0)
+		if must(t, err); said == "true\n" {
+			if slices.Contains(next.log.conf.Voters, 3) {
+				t.Error(p.status())
+			}
+			return
+		}
+		must(t, p.run(1))
+	}
+	t.Errorf("it is never released:\n%s", p.status())
+}
+
+// TestAMemberThatHearsItsLeaderIsNotDismissed by one that has missed its return.
+func TestAMemberThatHearsItsLeaderIsNotDismissed(t *testing.T) {
+	p := staged(t, Options{})
+	a := p.stage.actors[3]
+	a.host.Receive(2, encoded(&raftpb.Message{Type: msgNoMember.Enum(), From: new(uint64(2)), To: &a.id, Term: new(a.member.log.hard.Term)}))
+	if must(t, p.stage.settle()); a.host.Left(theGroup) {
+		t.Error(p.status())
+	}
+}
+
+// TestALearnerThatLagsIsNotPromoted, though it answers: commits might have to wait for it.
+func TestALearnerThatLagsIsNotPromoted(t *testing.T) {
+	p := staged(t, Options{})
+	leader, a := p.stage.actors[1], p.stage.add(4, nil)
+	must(t, errors.Join(a.start(), leader.host.Reach(theGroup, []uint64{1, 2, 3, 4})))
+	for a.member.log.blank() {
+		must(t, p.run(1))
+	}
+	must(t, errors.Join(leader.host.Reach(theGroup, nil), p.run(electionTicks)))
+	a.hang.set(true)
+	for range promoteLag {
+		p.write(1, 1)
+	}
+	must(t, errors.Join(p.run(heartbeatTicks), leader.host.Reach(theGroup, []uint64{1, 2, 3, 4}), p.run(electionTicks)))
+	if len(leader.member.log.conf.Voters) != 3 {
+		t.Errorf("while its disk hangs:\n%s", p.status())
+	}
+	if must(t, errors.Join(a.unhang(), p.run(electionTicks))); len(leader.member.log.conf.Voters) != 4 {
+		t.Errorf("after it has caught up:\n%s", p.status())
+	}
+}
+
+// TestASoleMemberKeepsItsTerm through a crash, or later entries would have earlier terms.
+func TestASoleMemberKeepsItsTerm(t *testing.T) {
+	s := beginSmall(t)
+	before := s.first.member.term
+	if s.restart(s.first); s.first.member.term <= before {
+		t.Errorf("after term %d:\n%s", before, s.status())
+	}
+}
+
+// TestAMemberStaysOnceItHasTheEntryThatAddsIt, before it has applied that: it has acknowledged the entry, and must not drop it.
+func TestAMemberStaysOnceItHasTheEntryThatAddsIt(t *testing.T) {
+	p := staged(t, Options{})
+	leader, a := p.stage.actors[1], p.stage.actors[3]
+	must(t, errors.Join(leader.host.Reach(theGroup, []uint64{1, 2}), p.run(electionTicks)))
+	if !a.host.Left(theGroup) {
+		t.Fatal(p.status())
+	}
+	a.lags = true
+	must(t, leader.host.Reach(theGroup, []uint64{1, 2, 3}))
+	for last := a.member.log.last; a.member.log.last == last; {
+		must(t, p.run(1))
+	}
+	if a.host.Left(theGroup) {
+		t.Error(p.status())
+	}
+}
+
+// TestAMachineLeadsOnlyWhenItHasEverything: a new leader may still be applying a backlog, and its state would lack confirmed entries.
+func TestAMachineLeadsOnlyWhenItHasEverything(t *testing.T) {
+	seeded(t, 1)
+	p := ledOnRealFiles(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
+	a := p.stage.actors[2]
+	a.lags = true
+	for _, size := range []int{applyMax, 1} { // raft hands on no more until the first is applied
+		p.write(1, size)
+		must(t, p.run(heartbeatTicks))
+	}
+	must(t, errors.Join(p.transfer(2), p.stage.carry(1, 2, 100), p.stage.carry(2, 3, 100), p.stage.carry(3, 2, 100)))
+	a.lags = false
+	if must(t, p.stage.settle()); !a.member.leading || a.machine.leading {
+		t.Errorf("before it has committed an entry:\n%s", p.status())
+	}
+	if must(t, p.run(1)); !a.machine.leading {
+		t.Error(p.status())
+	}
+	must(t, p.stage.end())
 }

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -148,5 +150,34 @@ func TestAReceivedCopyIsFreedLikeAnyOther(t *testing.T) {
 	a.machine.Live(0, applier.index+1, func(s oplog.Span) { a.member.Account(s.Index, -int64(s.Length)) })
 	if !applier.snapshotDue() {
 		t.Errorf("%d bytes stay, and none of them live", applier.segments.Bytes)
+	}
+}
+
+// TestAReceivedSnapshotIsAllThatStays: neither the old copy does, nor what an earlier stream has left, which would count as part of the log.
+func TestAReceivedSnapshotIsAllThatStays(t *testing.T) {
+	p, a, _ := behindASnapshot(t)
+	next, b := a.member.entries.InGeneration(1), a.store.NewBatch()
+	next.AppendTo(b, &entries.Entry{Index: 1000, Term: 1})
+	a.store.CommitAndWait(b)
+	must(t, p.stage.carryStream(1, 3, 1<<30))
+	if stored, err := p.generations(a); err != nil || strings.Contains(stored, "generation 0") {
+		t.Errorf("%s%v", stored, err)
+	}
+	if p.restart(a); a.member.entries.Generation() != 1 || a.member.log.last > p.stage.actors[1].member.log.last {
+		t.Error(p.status())
+	}
+}
+
+// TestARenewalEndsWhenItsCopyIsReplaced: the new one may have the old bytes, so the pass must not count as done.
+func TestARenewalEndsWhenItsCopyIsReplaced(t *testing.T) {
+	p, a, _ := behindASnapshot(t)
+	var results []error
+	done := func(err error) { results = append(results, err) }
+	begun := &renewal{in: a.member.applier.entries, done: done}
+	a.hang.set(true)
+	must(t, p.stage.carryStream(1, 3, 1<<30))
+	must(t, errors.Join(a.member.Renew(func([]byte) bool { return false }, done), p.stage.settle(), a.unhang()))
+	if a.member.applier.renew(begun); !slices.Equal(results, []error{errRenewal, errRenewal}) {
+		t.Errorf("during the replacement, and after it: %v", results)
 	}
 }

@@ -189,3 +189,30 @@ func TestAnEarlyBatchTakesNoOtherAlong(t *testing.T) {
 		n.stop()
 	}
 }
+
+// TestAnEarlyEntryTakesNoOtherAlong that is written in the same round.
+func TestAnEarlyEntryTakesNoOtherAlong(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	n := start(t, fs, Options{})
+	defer n.stop()
+	n.holdTimer()
+	m := n.notes(1)
+	propose(t, m.log, 1, 1, "first")
+	m.wait(1)
+	must(t, m.log.Propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 2}, Deferrable: true, Data: make([]byte, entryMax)}))
+	proposeEarly(t, m.log, 1)
+	m.wait(3)
+	if kept := afterACrash(t, fs); len(kept) != 3 {
+		t.Errorf("the disk has %d of 3 batches", len(kept))
+	}
+}
+
+// TestNothingIsEarlyInACluster, even in a group of one: other nodes may have seen the effects.
+func TestNothingIsEarlyInACluster(t *testing.T) {
+	s := beginSmall(t)
+	s.first.hang.set(true)
+	must(t, s.first.propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 1}, Early: true, Data: []byte("ack")}))
+	if s.first.machine.state.Count > 0 {
+		t.Error("it is applied before it is on the disk")
+	}
+}
