@@ -110,7 +110,7 @@ pytest() {
 	cd "$here/python" && bounded "$clients/python/bin/python" -B -m pytest "$@"
 }
 
-run_python_tutorials() { pytest test_tutorials_blocking.py test_tutorials_select.py; }
+run_python_tutorials() { pytest test_tutorials_blocking.py test_tutorials_select.py test_threads.py; }
 
 run_python_management() { pytest test_management.py; }
 
