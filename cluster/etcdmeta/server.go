@@ -24,6 +24,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -36,6 +37,12 @@ import (
 
 // CanEmbed reports whether this build includes an etcd server.
 const CanEmbed = true
+
+// logFileBytes is the size of a file of etcd's log. etcd allocates each at once, whatever a disk alarm says. If that fails, it ends the
+// process one file later, even if there is room by then. Its own 64 MB are more than the alarm keeps free by default.
+const logFileBytes = 8 << 20
+
+func init() { wal.SegmentSizeBytes = logFileBytes }
 
 // embeddedQuota returns the largest quota that etcd recommends. It maps a tenth more than that into memory, for which 32 bits are too few.
 func embeddedQuota() int64 {

@@ -163,3 +163,17 @@ func TestAMemberThatStopsIsReported(t *testing.T) {
 		t.Errorf("%d warnings are about streams", n)
 	}
 }
+
+// TestAMemberTakesDiskSpaceInSmallSteps: a disk alarm does not stop it, and a step must fit beside the store's reserve.
+func TestAMemberTakesDiskSpaceInSmallSteps(t *testing.T) {
+	s := newServer(t)
+	files, err := filepath.Glob(filepath.Join(s.options.logDir(), "*.wal"))
+	if err != nil || len(files) != 1 {
+		t.Fatal(files, err)
+	}
+	if info, err := os.Stat(files[0]); err != nil {
+		t.Fatal(err)
+	} else if info.Size() > 8<<20 {
+		t.Errorf("a file of its log takes %d bytes", info.Size())
+	}
+}
