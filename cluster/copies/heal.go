@@ -133,7 +133,7 @@ func (c *Copies) replace(id uint64, l *Layout) error {
 	if !l.Holds(id, c.Node) {
 		return nil
 	}
-	c.Logger.Warn().Uint64("group", id).Msg("the damaged copy of the group was dropped; the others send theirs")
+	c.Logger.Warn().Uint64("group", id).Msg("this node's copy of the group was dropped; the others send theirs")
 	err = c.open(id, nil)
 	if again := c.Refuses(id); again != nil { // the damage persists although the copy was dropped
 		c.cannotReplace(id, again)

@@ -71,6 +71,7 @@ type member struct {
 	searching     bool              // searchCopy runs
 	intactUntil   uint64            // tick: see intactTicks
 	fullUntil     uint64            // tick until which entries are dropped for lack of disk space; 0: none were
+	noRoomAt      atomic.Uint64     // 1 + the applied index when a snapshot last did not fit on the disk; 0: none has
 	heardCommit   uint64            // the highest commit index in an append
 	unchecked     uint64            // bytes of missed entries accepted since the free space was checked
 	pausedUntil   uint64            // tick until which probes are ignored, because entries were dropped
@@ -187,6 +188,8 @@ func (m *member) damaged(err error) {
 	case first && alone:
 		m.renewSnapshot() // the snapshot may be what is damaged
 		m.logger.Error().Err(err).Msg("some of what is stored of the group is damaged, and nobody else has it: the group goes on without")
+	case first && errors.Is(err, oplog.ErrOutdated):
+		m.logger.Warn().Err(err).Msg("this member gives up its copy, and is sent a new one")
 	case first:
 		m.logger.Error().Err(err).Msg("the group refuses: what is stored of it is damaged")
 	}

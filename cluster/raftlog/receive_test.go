@@ -107,8 +107,13 @@ func TestASnapshotThatDoesNotFit(t *testing.T) {
 			if err := p.receive(a, data); !errors.Is(err, errNoRoom) || a.member.unfit() != givenUp {
 				t.Errorf("with %d bytes: %v; damage: %v", size, err, a.member.Damage())
 			}
+			if !a.host.LacksRoom() {
+				t.Error("the host does not tell")
+			}
 			a.space.free.Store(1 << 40)
-			must(t, p.receive(a, data))
+			if must(t, p.receive(a, data)); a.host.LacksRoom() {
+				t.Error("it still lacks room")
+			}
 		})
 	}
 }

@@ -27,8 +27,21 @@ const (
 	roomLeast = 64 << 10
 )
 
+// LacksRoom reports whether a member has not advanced since a snapshot did not fit. The free space does not show that: what came is removed.
+func (h *Host) LacksRoom() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, m := range h.open {
+		if m.noRoomAt.Load() > m.applier.progress.applied.Load() {
+			return true
+		}
+	}
+	return false
+}
+
 // lacksRoom is called when a snapshot did not fit on the disk.
 func (m *member) lacksRoom() {
+	m.noRoomAt.Store(m.applier.progress.applied.Load() + 1)
 	m.logger.Warn().Msg("the disk has no room for the group's snapshot: this member stays behind, and is sent it again")
 	if m.host.heldBy(m.group).Load() >= cheapBytes {
 		m.worker.call(m.giveUpForRoom)

@@ -106,6 +106,10 @@ func TestASnapshotThatDoesNotFitAtAll(t *testing.T) {
 	c.begin(2)
 	third := c.nodes[2]
 	third.whileItRuns("it is refused twice", func() bool { return strings.Count(third.stdout.String(), "no room for the group") >= 2 })
+	third.whileItRuns("the doctor says so while the alarm is cleared", func() bool {
+		said, _ := c.ctl(0, "doctor")
+		return strings.Contains(said, "n3 may have too little disk space") && !strings.Contains(said, "has an alarm")
+	})
 	refill(t, ch, 0)
 	c.caughtUp()
 	publish(t, third.channel(), "q", "last")
@@ -138,4 +142,7 @@ func TestEntriesThatDoNotFit(t *testing.T) {
 	each(func(queue string) error { _, err := ch.QueuePurge(queue, false); return err })
 	c.caughtUp()
 	publish(t, third.channel(), "q0", "last")
+	if strings.Contains(third.stdout.String(), "damaged") {
+		t.Error("its log speaks of damage")
+	}
 }

@@ -37,7 +37,7 @@ func TestADamagedCopyIsSentAnew(t *testing.T) {
 	}
 	c.begin(2)
 	c.nodes[2].ready()
-	sent := regexp.MustCompile(`(?s)damaged copy of the group was dropped[^\n]*group=1\n.*another member replaces the log[^\n]*group=1 .*switched to configuration voters=\(1 2 3\)[^\n]*group=1\n`)
+	sent := regexp.MustCompile(`(?s)copy of the group was dropped[^\n]*group=1\n.*another member replaces the log[^\n]*group=1 .*switched to configuration voters=\(1 2 3\)[^\n]*group=1\n`)
 	within(t, clusterPatience, "the group has three members again", func() bool { return sent.MatchString(c.nodes[2].stdout.String()) })
 }
 

@@ -14,7 +14,6 @@ package oplog
 
 import (
 	"errors"
-	"fmt"
 	"io"
 )
 
@@ -31,7 +30,15 @@ var ErrGone = errors.New("oplog: no such bytes in the log")
 var ErrDamaged = errors.New("the log of the group is damaged")
 
 // ErrOutdated is the ErrDamaged of a copy that is given up for lack of space. It is no sign of a faulty disk.
-var ErrOutdated = fmt.Errorf("%w: the copy is outdated, and the disk has no room for what it lacks", ErrDamaged)
+var ErrOutdated error = outdatedError{}
+
+type outdatedError struct{}
+
+func (outdatedError) Error() string {
+	return "the copy is outdated, and the disk has no room for what it lacks"
+}
+
+func (outdatedError) Unwrap() error { return ErrDamaged }
 
 // ErrPartly accompanies ErrDamaged in Log.Damage when the log keeps serving its intact data, because no other member has a copy.
 var ErrPartly = errors.New("some of what is stored cannot be read, and the rest is served")

@@ -39,6 +39,8 @@ type Cluster struct {
 	Bypassed func() map[uint64]uint64
 	// Standby returns the member of etcd that is used in place of this node's own; "" if none is.
 	Standby func() string
+	// LacksRoom reports whether the copy of a group that this node is to hold has not fitted on its disk.
+	LacksRoom func() bool
 	// Unreadable names the records of nodes and groups that cannot be read.
 	Unreadable func() []string
 	// Expiry returns when the inter-node certificate and the authority that signed it expire; zero if unknown.

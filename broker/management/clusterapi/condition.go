@@ -129,14 +129,15 @@ func (s *API) held() (list []string) {
 	return list
 }
 
-// low lists the resources that are close to an alarm.
+// low lists the resources that are close to an alarm. So is a disk that each attempt to take a group's copy fills.
 func (s *API) low() []string {
 	list := []string{}
 	memory, disk := s.Limits()
 	if used, err := limits.ResidentMemory(); err == nil && memory > 0 && used+used/limits.NearShare > memory {
 		list = append(list, limits.Memory.String())
 	}
-	if free, _, err := limits.DiskSpace(s.DataDir); err == nil && disk > 0 && free < disk+disk/limits.NearShare {
+	free, _, err := limits.DiskSpace(s.DataDir)
+	if err == nil && disk > 0 && free < disk+disk/limits.NearShare || s.Nodes.LacksRoom != nil && s.Nodes.LacksRoom() {
 		list = append(list, limits.Disk.String())
 	}
 	return list

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/format"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // complaint is one finding of the doctor: a problem and its remedy.
@@ -79,7 +81,7 @@ func (q *request) examine() (*api.Answer, error) {
 	names, queues := s.Names(), s.queuesOfGroups()
 	groups := s.groupViews(q.Context())
 	for _, g := range groups {
-		g.recordDamaged(all)
+		g.recordDisks(all)
 		list = append(list, g.complaints(names, queues[g.id])...)
 	}
 	for _, n := range s.Nodes.Nodes() {
@@ -197,6 +199,10 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 		}
 	}
 	for _, damage := range c.Damage {
+		if strings.HasSuffix(damage, oplog.ErrOutdated.Error()) {
+			say(isError, "node "+n.Name+" gives up its copy of a group: "+oplog.ErrOutdated.Error(), remedies["disk"])
+			continue
+		}
 		say(isError, "node "+n.Name+" holds damaged data: "+damage, "queues that refuse are listed by rabbitmq-diagnostics status; see warren store export, and the disk")
 	}
 	for _, closed := range c.Closed {
@@ -246,7 +252,7 @@ func detours(n cluster.Node, c *condition) []complaint {
 // remedies has the advice for each resource that can run low.
 var remedies = map[string]string{
 	"memory": "let consumers take messages, end idle connections, or give it more memory (vm_memory_high_watermark)",
-	"disk":   "let consumers take messages, purge queues nobody reads, or make room on the disk (disk_free_limit)",
+	"disk":   "let consumers take messages, purge queues or delete streams that nobody reads, or make room on the disk (disk_free_limit)",
 }
 
 // expiring reports a node's certificates that have expired or expire soon.
@@ -285,12 +291,14 @@ func (g *groupView) lacksOnlyRemoved() (some bool) {
 	return some
 }
 
-// recordDamaged records the members that report a damaged copy.
-func (g *groupView) recordDamaged(all map[uint64]*condition) {
-	for node := range g.members {
-		if c := all[node]; c != nil && slices.Contains(c.Refusing, g.id) {
+// recordDisks records the members that report a damaged copy, or little disk space.
+func (g *groupView) recordDisks(all map[uint64]*condition) {
+	for node, m := range g.members {
+		c := cmp.Or(all[node], &condition{})
+		if slices.Contains(c.Refusing, g.id) {
 			g.damaged = append(g.damaged, node)
 		}
+		m.shortOfSpace = slices.Contains(slices.Concat(c.Low, c.Alarms), "disk")
 	}
 }
 
@@ -350,9 +358,19 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 			"start or revive the nodes that hold groups; after delete_member, run add_member or grow"})
 	}
 	if len(behind) > 0 {
-		list = append(list, complaint{isWarning, "", of + ": " + strings.Join(behind, ", "), "wait; if it does not pass, look at that node's disk and network"})
+		list = append(list, complaint{isWarning, "", of + ": " + strings.Join(behind, ", "), g.behindAdvice(names)})
 	}
 	return list
+}
+
+// behindAdvice returns the advice for a group with members that lack some of it.
+func (g *groupView) behindAdvice(names func(uint64) string) string {
+	for _, node := range g.sorted(names) {
+		if m := g.members[node]; m.shortOfSpace && (m.state == "learner" || m.lags()) {
+			return names(node) + " may have too little disk space for it, and then waiting does not help: " + remedies["disk"]
+		}
+	}
+	return "wait; if it does not pass, look at that node's disk and network"
 }
 
 // missingAdvice returns the advice for a group that is under-replicated.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // TestTheEndOfTheCAIsToldEarly, and nobody is advised to renew a certificate that ends with it.
@@ -58,7 +59,7 @@ func TestDamageIsNotBlamedOnTheNetwork(t *testing.T) {
 			g := viewGroup(7, cluster.GroupWish{Members: nodes}, said, alive)
 			g.refused = []uint64{2}
 			g.recordMute(said, alive)
-			g.recordDamaged(map[uint64]*condition{1: damaged, 2: damaged, 3: third.condition})
+			g.recordDisks(map[uint64]*condition{1: damaged, 2: damaged, 3: third.condition})
 			if list := g.complaints(func(node uint64) string { return fmt.Sprint(node) }, 1); !strings.Contains(list[0].Do, third.advice) {
 				t.Errorf("%s, led by %d: %v", name, leader, list)
 			}
@@ -104,5 +105,26 @@ func TestDeclarationsWaitForMostNodes(t *testing.T) {
 		if list := mostDown(c.nodes); len(list) != c.want {
 			t.Errorf("%s: %v", name, list)
 		}
+	}
+}
+
+// TestACopyThatDoesNotFitIsNotWaitedFor. Its node has much free space between two attempts.
+func TestACopyThatDoesNotFitIsNotWaitedFor(t *testing.T) {
+	voters := []uint64{1, 2}
+	leader := cluster.GroupMember{Group: 7, Term: 1, Leader: 1, Voters: voters, Learners: []uint64{3}}
+	said := map[uint64][]cluster.GroupMember{1: {leader}, 2: {leader}, 3: {{Group: 7}}}
+	for short, advice := range map[uint64]string{2: "wait;", 3: "3 may have too little disk space"} {
+		g := viewGroup(7, cluster.GroupWish{Members: []uint64{1, 2, 3}}, said, map[uint64]bool{1: true, 2: true, 3: true})
+		g.recordDisks(map[uint64]*condition{short: {Low: []string{"disk"}}})
+		if list := g.complaints(func(node uint64) string { return fmt.Sprint(node) }, 1); len(list) != 1 || !strings.HasPrefix(list[0].Do, advice) {
+			t.Errorf("node %d is short of space: %v", short, list)
+		}
+	}
+}
+
+func TestAFullDiskIsNotCalledDamaged(t *testing.T) {
+	list := complaintsOf(cluster.Node{Alive: true}, &condition{answers: true, Damage: []string{"group 7: " + oplog.ErrOutdated.Error()}})
+	if len(list) != 1 || strings.Contains(list[0].What, "damaged") || list[0].Do != remedies["disk"] {
+		t.Error(list)
 	}
 }

@@ -43,7 +43,7 @@ type groupView struct {
 	members    map[uint64]*memberView // desired and actual members
 	refused    []uint64               // the nodes that reject new work for it
 	mute       []uint64               // members whose nodes are alive but did not answer
-	damaged    []uint64               // members that cannot lead, because their copies are damaged; see recordDamaged
+	damaged    []uint64               // members that cannot lead, because their copies are damaged; see recordDisks
 	ahead      bool                   // a running node has a copy of a newer era than wanted
 	sourceDown bool                   // the only node certain to have all its data is down; it may be no member
 }
@@ -52,6 +52,7 @@ type groupView struct {
 type memberView struct {
 	cluster.GroupMember        // its own report
 	answers             bool   // it has reported
+	shortOfSpace        bool   // its node has, or is near, a disk alarm; see recordDisks
 	voter               bool   // according to the leader, or else the member with the newest term
 	drained             bool   // its node is about to be stopped
 	removed             bool   // its node is no longer in the cluster
