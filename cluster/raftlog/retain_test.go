@@ -144,6 +144,21 @@ func TestNothingIsKeptForAMemberThatHasMissedTooMuch(t *testing.T) {
 	b.returns(1)
 }
 
+// TestAMemberWhoseDiskHangsIsNotCatchingUp, although it answers heartbeats. What is kept for it would fill the leader's disk.
+func TestAMemberWhoseDiskHangsIsNotCatchingUp(t *testing.T) {
+	b := newBacklog(t, 20, 1000)
+	third := b.stage.actors[3]
+	third.hang.set(true)
+	if b.write(2 * stallTicks); b.kept() < 2*stallTicks {
+		t.Errorf("a stall costs it a whole state: %d entries are kept", b.kept())
+	}
+	if b.write(int(hangTicks)); b.kept() > 10 {
+		t.Errorf("%d entries are kept", b.kept())
+	}
+	must(t, third.unhang())
+	b.returns(2) // the first was under way during the hang
+}
+
 // TestAFullDiskEndsWhatIsKeptForOthers, also if the group is idle and its snapshot is new.
 func TestAFullDiskEndsWhatIsKeptForOthers(t *testing.T) {
 	b := newBacklog(t, 20, 300<<10)
