@@ -21,9 +21,10 @@ import (
 //
 // owner: Store.sweep, except for requests and urgent
 type sweeper struct {
-	requests  chan struct{} // capacity 1
-	urgent    atomic.Bool   // the request comes from FreeSpace
-	dead      []uint64      // files without references
+	requests  chan struct{}     // capacity 1
+	urgent    atomic.Bool       // the request comes from FreeSpace
+	dead      []uint64          // files without references, until persist
+	kept      map[uint64][]*pin // the dead files after it, and the pins from before it that may still read each
 	deadSince time.Time
 	searched  time.Duration // by the last round
 	hurry     bool          // an urgent request is being served
@@ -80,7 +81,8 @@ func (s *Store) sweepRound() (busy, waits bool, err error) {
 	}
 	sparse, young := s.sparseFiles(now)
 	w.searched = time.Since(began)
-	dead := len(w.dead) - w.pinnedDead(s.valueFiles.pinned())
+	s.removeUnpinned()
+	dead := len(w.dead)
 	if len(sparse) > 0 || dead >= deadFiles || dead > 0 && (w.hurry || now.Sub(w.deadSince) >= sweepDelay) {
 		if dead, err = 0, s.free(sparse); err != nil {
 			return false, false, err
@@ -104,11 +106,11 @@ func (s *Store) free(sparse []*valueFile) (err error) {
 		return err
 	}
 	w, pinned := &s.sweeper, s.valueFiles.pinned() // a later pin needs nothing that the marks have not seen
-	kept := w.pinnedDead(pinned)
-	for _, number := range w.dead[kept:] {
-		s.values.Remove(number)
+	for _, number := range w.dead {
+		w.kept[number] = s.valueFiles.pinsOf(number)
 	}
-	w.dead = w.dead[:kept]
+	w.dead = nil
+	s.removeUnpinned()
 	for i, f := range sparse {
 		if len(live[i]) > 0 && f.number > pinned && err == nil && f.fits(s.disk.free()) { // the flush and each packed file take room
 			err = s.pack(f, live[i])
@@ -117,14 +119,14 @@ func (s *Store) free(sparse []*valueFile) (err error) {
 	return err
 }
 
-// pinnedDead sorts the dead files, and returns how many are pinned: the first.
-func (w *sweeper) pinnedDead(pinned uint64) int {
-	slices.Sort(w.dead)
-	n, found := slices.BinarySearch(w.dead, pinned)
-	if found {
-		n++
+// removeUnpinned removes the dead files that nobody can read any more. Later pins do not count: they may follow each other without a pause.
+func (s *Store) removeUnpinned() {
+	for number, pins := range s.sweeper.kept {
+		if !slices.ContainsFunc(pins, s.valueFiles.lasts) {
+			s.values.Remove(number)
+			delete(s.sweeper.kept, number)
+		}
 	}
-	return n
 }
 
 // markChanged looks at the files that may have lost references. In a hurry that includes the newest.
@@ -292,6 +294,7 @@ func (s *Store) dropDeadValues() error {
 			return err
 		}
 	}
+	s.removeUnpinned()
 	_, err := s.values.Purge(false)
 	return err
 }

@@ -235,6 +235,25 @@ func TestASnapshotPinsNoLaterFiles(t *testing.T) {
 	must(t, s.Close())
 }
 
+// TestSnapshotsThatFollowEachOtherPinOnlyWhatTheyRead, as when one group after another is sent to a member.
+func TestSnapshotsThatFollowEachOtherPinOnlyWhatTheyRead(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openSmall(t, fs)
+	s.appendEntries(1, 0, 8)
+	first, second := s.Snapshot(), s.Snapshot()
+	s.removeEntries(1, 0, 8)
+	s.sweepAll(t)
+	later := s.Snapshot()
+	must(t, first.Close())
+	s.sweepAll(t)
+	s.wantEntries(t, second, 8)
+	must(t, second.Close())
+	if s.sweepAll(t); valueBytes(t, fs) != 0 {
+		t.Errorf("%d bytes are kept for a snapshot that does not refer to them", valueBytes(t, fs))
+	}
+	must(t, errors.Join(later.Close(), s.Close()))
+}
+
 // TestSpaceComesBackUnasked, with the sweeper's own goroutine, though a straggler lives in every file. Readers meanwhile find an entry whole
 // or not at all, and see no damage.
 func TestSpaceComesBackUnasked(t *testing.T) {

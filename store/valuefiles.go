@@ -221,6 +221,20 @@ func (v *valueFiles) pinned() (upTo uint64) {
 	return upTo
 }
 
+// pinsOf returns the pins that keep a file.
+func (v *valueFiles) pinsOf(number uint64) []*pin {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Keys(v.pins)), func(p *pin) bool { return p.upTo < number })
+}
+
+// lasts reports whether a pin has not been released.
+func (v *valueFiles) lasts(p *pin) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.pins[p]
+}
+
 func (v *valueFiles) setPin(p *pin, upTo uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -244,6 +258,7 @@ func (s *Store) pinValues(take func()) (unpin func()) {
 // openValues reads what is known of the value log's files, and compares that with the directory.
 func (s *Store) openValues() (damage []error) {
 	v := &s.valueFiles
+	s.sweeper.kept = map[uint64][]*pin{}
 	err := v.load(s.DB)
 	if err != nil {
 		damage = append(damage, fmt.Errorf("the files of long messages cannot be freed: %w", err))
