@@ -113,6 +113,7 @@ func (h *Host) FreeSpace() {
 	for _, m := range members {
 		_ = m.Do(m.applier.freeSpace) // fails only if it is being closed
 	}
+	h.endStillStreams()
 	h.Store.FreeSpace()
 }
 

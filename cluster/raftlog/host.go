@@ -79,7 +79,8 @@ type Host struct {
 	held  atomic.Int64 // size of the entries of all groups, as reported
 	parts sync.Map     // of held, by group: see heldBy
 
-	copying atomic.Int64 // bytes that rounds of packing are about to write
+	copying  atomic.Int64 // bytes that rounds of packing are about to write
+	outflows sync.Map     // of *outflow, by node
 }
 
 // NewHost starts the workers.

@@ -77,10 +77,9 @@ func (m *member) compactionLimit(index uint64, held retention) uint64 {
 	}
 	upTo := index
 	m.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		hangs := m.worker.disk.peers[id].recent >= hangTicks // it answers heartbeats, and catches up as little as an inactive member
 		switch {
 		case id == m.host.Node:
-		case !hangs && (pr.State == tracker.StateSnapshot || pr.RecentActive):
+		case (pr.State == tracker.StateSnapshot || pr.RecentActive) && !m.hangs(id):
 			upTo = min(upTo, max(reached(&pr), held.stream))
 		case m.keepsFor(&pr):
 			upTo = min(upTo, max(pr.Match, held.lag))

@@ -191,6 +191,22 @@ func TestALongTransferIsTheOnlyOne(t *testing.T) {
 	}
 }
 
+// TestNothingIsKeptBehindATransferThatStandsStill during a disk alarm. A member whose disk hangs falls silent in the end, and reports nothing.
+func TestNothingIsKeptBehindATransferThatStandsStill(t *testing.T) {
+	b := newBacklog(t, 200, 1000)
+	b.without(100)
+	b.cut([]uint64{3}, false)
+	b.write(electionTicks)
+	b.cut([]uint64{3}, true)
+	for range stillChecks {
+		b.stage.actors[1].host.FreeSpace()
+	}
+	if b.write(140); !b.stage.isStreaming(1, 3) || b.kept() >= 100 {
+		t.Errorf("%d entries are kept:\n%s", b.kept(), b.status())
+	}
+	must(t, b.stage.end())
+}
+
 // TestWhoDependsOnWhatTheLeaderRetains: another leader would have to send it the whole state.
 func TestWhoDependsOnWhatTheLeaderRetains(t *testing.T) {
 	m := &member{log: &raftLog{head: &entries.Head{Index: 30}}, retained: retention{trail: 20}}

@@ -3,10 +3,13 @@ package raftlog
 import (
 	"cmp"
 	"errors"
+	"io"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -25,6 +28,8 @@ const (
 	intakeTicks = uint64(time.Second / tickEvery)
 	// roomLeast is how many bytes of missed entries are accepted between two checks of the free space.
 	roomLeast = 64 << 10
+	// stillChecks is after how many calls of FreeSpace, a second apart during an alarm, a stream that has not advanced is given up.
+	stillChecks = 15
 )
 
 // LacksRoom reports whether a member has not advanced since a snapshot did not fit. The free space does not show that: what came is removed.
@@ -144,3 +149,49 @@ func (m *member) giveUpForRoom() {
 
 // replaceable is false in a group of fewer than three, where a voter that gave up its copy might count as damaged until a restart. owner: worker
 func (m *member) replaceable() bool { return cmp.Or(len(m.wantVoters), len(m.log.conf.Voters)) >= 3 }
+
+var errStandsStill = errors.New("raftlog: the member has stopped reading the stream, which keeps space that this node's disk lacks")
+
+// outflow is the stream that a node is being sent. Its view keeps the space of all that the store had, and a write blocks for as long as the
+// receiver's disk hangs. So the view is read through a pipe, which endStillStreams can break.
+type outflow struct {
+	r     *io.PipeReader
+	w     *io.PipeWriter
+	to    io.Writer
+	still atomic.Int32 // calls of FreeSpace since the last write began
+}
+
+// send writes a view to w, and releases it once it is read.
+func (o *outflow) send(view *entries.View, release func() error, w io.Writer) error {
+	read := make(chan error, 1)
+	go func() {
+		err := view.Send(o.w)
+		_, _ = o.w.CloseWithError(err), release() // the first never fails, and the second has only read
+		read <- err
+	}()
+	o.to = w
+	_, err := io.Copy(o, o.r)
+	_ = o.r.CloseWithError(err) // never fails
+	return cmp.Or(<-read, err)
+}
+
+// Write implements io.Writer.
+func (o *outflow) Write(p []byte) (int, error) {
+	o.still.Store(0)
+	return o.to.Write(p)
+}
+
+// endStillStreams counts a call of FreeSpace, and releases the views of the streams that stand still.
+func (h *Host) endStillStreams() {
+	for _, value := range h.outflows.Range {
+		if o := value.(*outflow); o.still.Add(1) >= stillChecks {
+			_ = o.r.CloseWithError(errStandsStill) // never fails
+		}
+	}
+}
+
+// hangs reports whether a node catches up as little as an inactive one, although it may answer heartbeats or be sent a snapshot. owner: worker
+func (m *member) hangs(node uint64) bool {
+	o, streaming := m.host.outflows.Load(node)
+	return m.worker.disk.peers[node].recent >= hangTicks || streaming && o.(*outflow).still.Load() >= stillChecks
+}

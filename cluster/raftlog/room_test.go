@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -265,6 +266,50 @@ func TestNoRoomIsMadeUnlessSomethingIsCopied(t *testing.T) {
 		on(t, h.log, a.compactNow)
 		if synctest.Wait(); a.compacting() || !n.store.ShortOfRoom() {
 			t.Errorf("it waits: %v; room is short: %v", a.compacting(), n.store.ShortOfRoom())
+		}
+	})
+}
+
+// slowReceiver is a network whose streams are read only when a test does so.
+type slowReceiver struct {
+	Network
+	w *io.PipeWriter
+}
+
+func (s slowReceiver) Stream(_ uint64, write func(io.Writer) error) error { return write(s.w) }
+
+// TestAStreamThatStandsStillDoesNotKeepADiskFull: its view keeps whatever the store had, of all groups. One that advances goes on.
+func TestAStreamThatStandsStillDoesNotKeepADiskFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBacklog(t, 50, 10_000)
+		defer func() { must(t, b.stage.end()) }()
+		h, m := b.stage.actors[1].host, b.stage.actors[1].member
+		r, w := io.Pipe()
+		defer r.Close()
+		h.Network = slowReceiver{h.Network, w}
+		said := make(chan error, 1)
+		go func() { said <- h.streamOne(m, &raftpb.Message{To: new(uint64(3))}) }()
+		viewsAfter := func(checks int) int { // a write is read first
+			_, err := r.Read(make([]byte, streamMessageMax))
+			must(t, err)
+			for range checks {
+				synctest.Wait()
+				h.FreeSpace()
+			}
+			synctest.Wait()
+			return h.Store.DB.Metrics().Snapshots.Count
+		}
+		for range 2 {
+			if viewsAfter(stillChecks-1) != 1 {
+				t.Error("it is given up, although it advances")
+			}
+		}
+		if views := viewsAfter(stillChecks); views != 0 {
+			t.Errorf("%d views stay", views)
+		}
+		go io.Copy(io.Discard, r)
+		if <-said == nil {
+			t.Error("it counts as sent")
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"sync"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -98,7 +99,8 @@ func (h *Host) streamOne(m *member, message *raftpb.Message) error {
 	if !ok {
 		return errStreamEnded
 	}
-	defer func() { _ = view.Close() }()
+	release := sync.OnceValue(view.Close)
+	defer func() { _ = release() }()
 	snapshot, conf, err := describe(&view.Head) // possibly newer than the one raft asked for
 	if err != nil {
 		return err
@@ -107,6 +109,10 @@ func (h *Host) streamOne(m *member, message *raftpb.Message) error {
 		return errStreamEnded
 	}
 	message.Snapshot = snapshot
+	out := &outflow{}
+	out.r, out.w = io.Pipe()
+	h.outflows.Store(message.GetTo(), out)
+	defer h.outflows.Delete(message.GetTo())
 	return h.Network.Stream(message.GetTo(), func(w io.Writer) error {
 		data, err := proto.Marshal(message)
 		if err != nil {
@@ -117,7 +123,7 @@ func (h *Host) streamOne(m *member, message *raftpb.Message) error {
 		if _, err := w.Write(append(head, data...)); err != nil {
 			return err
 		}
-		return view.Send(leaderWriter{m, w})
+		return out.send(view, release, leaderWriter{m, w})
 	})
 }
 
