@@ -66,7 +66,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock, cache *pebble.Cache) 
 		WALBytesPerSync:             0,
 		BytesPerSync:                1 << 20,
 		MaxOpenFiles:                cmp.Or(o.Files, defaultFiles) - o.valueFiles(),
-		FlushDelayDeleteRange:       10 * time.Second,
+		FlushDelayDeleteRange:       cmp.Or(o.FlushDelay, 10*time.Second),
 		TargetFileSizes:             [7]int64{fileBytes, 2 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes},
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, compactions },
 		Logger:                      pebbleLogger{r, d.failure},

@@ -31,6 +31,8 @@ type Options struct {
 	CacheBytes int64
 	// MemTableBytes is the size of one memtable. Default 32 MiB.
 	MemTableBytes uint64
+	// FlushDelay is how long after the deletion of a range its memtable is flushed, which frees the space. Default 10 s.
+	FlushDelay time.Duration
 	// LongBytes is the size from which the data of an entry goes to the value log. Default: 32 KiB, and more on a disk with slow syncs.
 	LongBytes int
 	// Files is how many files with data may be open at a time. Default 1000.

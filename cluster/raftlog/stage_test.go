@@ -157,7 +157,8 @@ func (a *actor) start() error {
 	}
 	a.space = &smallDisk{FS: errorfs.Wrap(disk, a.hang)}
 	a.space.free.Store(1 << 40)
-	a.store, err = store.Open(dir, store.Options{FS: a.space, CacheBytes: 128 << 10, Fatal: fatal})
+	// A flush that came by itself while the disk hangs would block the worker, and with it the test.
+	a.store, err = store.Open(dir, store.Options{FS: a.space, CacheBytes: 128 << 10, FlushDelay: time.Hour, Fatal: fatal})
 	if err != nil {
 		return err
 	}
