@@ -170,7 +170,7 @@ func (o *outflow) send(view *entries.View, release func() error, w io.Writer) er
 		read <- err
 	}()
 	o.to = w
-	_, err := io.Copy(o, o.r)
+	_, err := io.CopyBuffer(o, o.r, make([]byte, entries.SendBytes))
 	_ = o.r.CloseWithError(err) // never fails
 	return cmp.Or(<-read, err)
 }

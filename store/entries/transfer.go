@@ -60,9 +60,12 @@ func (s *Store) View() (v *View, ok bool, err error) {
 // Close releases the view.
 func (v *View) Close() error { return v.at.Close() }
 
+// SendBytes is the usual size of a write of View.Send.
+const SendBytes = 64 << 10
+
 // Send writes the whole view to w.
 func (v *View) Send(w io.Writer) error {
-	buffered := bufio.NewWriterSize(w, 64<<10)
+	buffered := bufio.NewWriterSize(w, SendBytes)
 	s := &sender{w: buffered, sum: crc32.New(castagnoli)}
 	head := v.Head
 	head.Generation = 0 // the receiver has its own
