@@ -49,9 +49,11 @@ func (b *Broker) reseal() {
 
 // resealAll re-encrypts all groups, and reports whether it finished. A group that fails does not hold up the others.
 func (b *Broker) resealAll(renewer *sealing.Renewer) bool {
-	list := slices.SortedFunc(maps.Values(*b.groups.open.Load()), func(a, b *group.Group) int { return int(a.ID) - int(b.ID) })
+	open, closed := *b.groups.open.Load(), b.groups.copies.Damage()
+	maps.DeleteFunc(closed, func(id uint64, _ error) bool { return open[id] != nil })
+	list := slices.SortedFunc(maps.Values(open), func(a, b *group.Group) int { return int(a.ID) - int(b.ID) })
 	b.config.Logger.Info().Int("groups", len(list)).Msg("messages are sealed anew with the newest keys of their vhosts")
-	left := len(list)
+	left := len(list) + len(closed) // a damaged copy that is closed keeps the old key
 	for _, g := range list {
 		b.resealing.tell(left, renewer.Renewed, renewer.Left)
 		switch err := g.Renew(b.running, renewer.Records); {

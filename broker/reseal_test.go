@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/oplog"
@@ -17,6 +19,7 @@ import (
 type renewing struct {
 	*gate
 	changed atomic.Int64    // spans
+	closed  bool            // the first group cannot be opened
 	failing atomic.Bool     // the first group cannot be read
 	passes  [2]atomic.Int64 // over the first group, and the others
 }
@@ -29,6 +32,9 @@ type renewingLog struct {
 }
 
 func (h *renewing) Open(group uint64, members []uint64, m oplog.Machine) (oplog.Log, error) {
+	if h.closed && group == 1 {
+		return nil, oplog.ErrDamaged
+	}
 	log, err := h.gate.Open(group, members, m)
 	return renewingLog{log, m, h, group}, err
 }
@@ -96,6 +102,21 @@ func TestAGroupThatCannotBeResealed(t *testing.T) {
 			if first, others := logs.passes[0].Load(), logs.passes[1].Load(); first > 12 || others == 0 || strings.Contains(said, `"done":true`) == failing {
 				t.Errorf("failing: %v; %d passes over the first group, %d over others: %s", failing, first, others, said)
 			}
+		}
+	})
+}
+
+// TestAGroupThatCannotBeOpenedIsNotResealed: its messages have the old key, so the status must not say that all is done.
+func TestAGroupThatCannotBeOpenedIsNotResealed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logs := &renewing{gate: newGate(), closed: true}
+		b := start(t, encrypted, func(c *broker.Config) { c.Log, c.NoClients, c.Groups, c.Logger = logs, true, 2, new(zerolog.Nop()) })
+		if err := b.Editor().RenewVHostKey(t.Context(), "/"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Hour)
+		if _, said := ask(t, b, "GET", "/vhosts/%2F/key", ""); logs.passes[1].Load() == 0 || !strings.Contains(said, `"done":false,"groups_left":1`) {
+			t.Errorf("%d passes over the other group: %s", logs.passes[1].Load(), said)
 		}
 	})
 }
