@@ -93,8 +93,8 @@ func (h *Host) readStreamHead(from uint64, r io.Reader) (*member, *raftpb.Messag
 	}
 	message := &raftpb.Message{}
 	err := proto.Unmarshal(data, message)
-	if err == nil && (message.GetFrom() != from || message.GetTo() != h.Node || message.GetType() != raftpb.MsgSnap) {
-		err = fmt.Errorf("it is from %d to %d, and a %s", message.GetFrom(), message.GetTo(), message.GetType())
+	if err == nil && (message.GetFrom() != from || message.GetTo() != h.Node || message.GetType() != raftpb.MsgSnap || message.GetTerm() == 0) {
+		err = fmt.Errorf("it is from %d to %d, and a %s of term %d", message.GetFrom(), message.GetTo(), message.GetType(), message.GetTerm())
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("a stream from node %d: %w", from, err)
