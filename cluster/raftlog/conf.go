@@ -91,6 +91,7 @@ func (m *member) applyConfChanges(r *round, list []confChange) {
 		}
 		m.log.conf, m.log.confIndex = m.raft.ApplyConfChange(c.change), c.index
 		m.changed, m.awaiting = true, 0
+		delete(m.failed, c.change.GetNodeId())
 		if c.change.GetType() == raftpb.ConfChangeRemoveNode {
 			m.log.removal.Store(c.index)
 		}

@@ -93,6 +93,7 @@ func (m *member) onSoftState(r *round, s *raft.SoftState) {
 	if leading {
 		m.term, m.retry, m.electionClock = m.noteFollowed().HardState.GetTerm(), retry{}, electionClock{}
 		clear(m.serves)
+		clear(m.failed)
 		m.mu.Lock()
 		m.elected = m.term
 		if m.following {

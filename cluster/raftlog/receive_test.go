@@ -146,6 +146,37 @@ func TestALeaderKnowsForHowLongSnapshotsHaveFailed(t *testing.T) {
 	}
 }
 
+// TestFailedSnapshotsAreForgotten with the leadership, and with the membership: a new attempt begins with a clean record.
+func TestFailedSnapshotsAreForgotten(t *testing.T) {
+	for name, meanwhile := range map[string]func(*play){
+		"another has led": func(p *play) {
+			for _, id := range []uint64{2, 1} {
+				must(p.t, errors.Join(p.transfer(id), p.run(electionTicks)))
+			}
+		},
+		"it was removed": func(p *play) {
+			for _, voters := range [][]uint64{{1, 2}, {1, 2, 3}} {
+				must(p.t, errors.Join(p.stage.actors[1].host.Reach(theGroup, voters), p.run(2*viewTicks)))
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p, _, _ := behindASnapshot(t)
+			s, leader := p.stage, p.stage.actors[1]
+			failing := func() bool {
+				return slices.ContainsFunc(leader.member.view.Load().Peers, func(p Peer) bool { return p.Failing > 0 })
+			}
+			for !failing() {
+				must(t, errors.Join(s.carryStream(1, 3, 1), leader.tick(), s.carry(1, 3, 100), s.carry(3, 1, 100), s.carry(1, 2, 100), s.carry(2, 1, 100)))
+			}
+			p.cut([]uint64{3}, true)
+			if meanwhile(p); len(leader.member.view.Load().Peers) != 2 || failing() {
+				t.Errorf("%+v", leader.member.view.Load())
+			}
+		})
+	}
+}
+
 // TestAReceivedCopyIsFreedLikeAnyOther, however many dead bytes had to stay in the one that it replaces.
 func TestAReceivedCopyIsFreedLikeAnyOther(t *testing.T) {
 	p, a, _ := behindASnapshot(t)

@@ -12,7 +12,7 @@ type Peer struct {
 	Match   uint64        // it has the log up to here
 	State   string        // StateProbe, StateReplicate, StateSnapshot
 	Silent  time.Duration // approximate time since its last message
-	Failing time.Duration // from the first to the last of the snapshots that it has failed to take since it took one
+	Failing time.Duration // from the first to the last of the snapshots that it has failed to take since it joined or took one, in this term
 	Leaves  bool          // it is giving up its damaged copy
 	// Behind: it lacks entries that only the leader has retained. Another leader would have to send it a snapshot.
 	Behind bool
