@@ -122,18 +122,12 @@ func parseConf(data []byte) (*raftpb.ConfState, error) {
 // check reads the entries that will be replayed, so that damage is found before the member takes part in the group. It also records the
 // time of the newest entry.
 func (l *raftLog) check() error {
-	next := l.compacted.index + 1
-	err := l.entries.Range(next, l.last+1, func(e entries.Entry) bool {
-		next = e.Index + 1
+	return l.entries.Range(l.compacted.index+1, l.last+1, func(e entries.Entry) bool {
 		if t, ok := oplog.EntryTime(e.Data); ok && e.Kind == entries.Normal {
 			l.time = t
 		}
 		return true
 	})
-	if err == nil && next <= l.last {
-		err = fmt.Errorf("%w: entry %d is not there", entries.ErrDamaged, next)
-	}
-	return err
 }
 
 // blank reports whether this is a joining member that has received nothing yet.
