@@ -115,13 +115,9 @@ func (m *member) putBack(batches []oplog.Batch) {
 	m.waiting, m.due = append(batches, m.waiting...), true
 }
 
-// releaseFlight subtracts applied bytes from those in flight, so that waiting batches can be proposed.
+// releaseFlight subtracts applied bytes from those in flight. Waiting batches are proposed in the round that tells raft what was applied.
 func (m *member) releaseFlight(bytes int64) {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.flight = max(m.flight-bytes, 0)
-	more := m.due
-	m.mu.Unlock()
-	if more {
-		m.worker.markDirty(m)
-	}
 }
