@@ -54,7 +54,7 @@ func (a *applier) watchDrain() {
 	a.member.host.soon(drainPeriod, func() {
 		_ = a.member.Do(func() { // fails only if it is being closed
 			switch p.watched = false; {
-			case p.ceiling == 0 || a.ending:
+			case p.ceiling == 0:
 			case a.compacting() || before-a.segments.Live > before/drainShare:
 				a.watchDrain()
 			default:

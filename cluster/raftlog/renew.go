@@ -42,9 +42,6 @@ func (m *member) Renew(change func([]byte) bool, done func(error)) error {
 // renew does one round, and schedules the next.
 func (a *applier) renew(r *renewal) {
 	switch {
-	case a.ending:
-		r.done(oplog.ErrClosed)
-		return
 	case a.installing || a.entries != r.in:
 		r.done(errRenewal)
 		return
