@@ -83,3 +83,22 @@ func TestClosingHidesNoDamage(t *testing.T) {
 		}
 	})
 }
+
+// TestAClosedMemberIgnoresWhatWaitedForIt: a batch that was proposed, or a snapshot that has arrived, must not reach keys that may belong
+// to a new copy by then.
+func TestAClosedMemberIgnoresWhatWaitedForIt(t *testing.T) {
+	p, follower, _ := behindASnapshot(t)
+	leader := p.stage.actors[1]
+	last := leader.member.log.last
+	follower.lags, leader.held = true, true
+	must(t, p.stage.carryStream(1, 3, 1<<30))
+	p.write(1, 1)
+	for _, a := range []*actor{leader, follower} {
+		a.member.closed, a.lags, a.held = true, false, false
+		close(a.member.gone)
+	}
+	must(t, p.stage.settle())
+	if generation := follower.member.entries.Generation(); generation != 0 || leader.member.log.last != last {
+		t.Errorf("the follower has generation %d; the leader's log has grown from %d to %d", generation, last, leader.member.log.last)
+	}
+}

@@ -113,9 +113,9 @@ func TestAnElectionThatFailsIsRepeatedSoon(t *testing.T) {
 	}
 }
 
-// TestAHandoverEndsWhenItsTargetIsLost: nothing is proposed for as long as it lasts.
+// TestAHandoverEndsWhenItsTargetIsLost: nothing is proposed for as long as it lasts, and what waits does not count as in flight.
 func TestAHandoverEndsWhenItsTargetIsLost(t *testing.T) {
-	p := ledByTheFirst(t)
+	p := ledByTheFirstWith(t, Options{FlightBytes: 1})
 	p.cut([]uint64{2}, true)
 	must(t, errors.Join(p.transfer(2), p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 1}, Data: []byte("1 x")})))
 	before := p.stage.actors[1].member.log.last

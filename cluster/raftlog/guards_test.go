@@ -6,7 +6,9 @@ import (
 	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2"
+	"go.etcd.io/raft/v3"
 
+	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/keys"
 )
 
@@ -78,4 +80,27 @@ func TestAnUnreadableCopyCountsAsPresent(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestNoCampaignWhileEntriesMayBeUnreadable: raft first reads those that are not applied, and ends the process if it cannot.
+func TestNoCampaignWhileEntriesMayBeUnreadable(t *testing.T) {
+	for name, meanwhile := range map[string]func(*member){
+		"it is damaged": func(m *member) { m.damaged(entries.ErrDamaged) },
+		"it is closed":  func(m *member) { m.closed = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := staged(t, Options{})
+			a := p.stage.actors[2]
+			a.lags = true
+			p.writeMany(2)
+			must(t, p.stage.lost(1))
+			meanwhile(a.member)
+			for range 2 * lastResortTicks {
+				must(t, a.tick())
+			}
+			if state := a.member.raft.BasicStatus().RaftState; state != raft.StateFollower {
+				t.Errorf("it is in %v", state)
+			}
+		})
+	}
 }

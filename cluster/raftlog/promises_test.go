@@ -294,3 +294,15 @@ func TestAMachineLeadsOnlyWhenItHasEverything(t *testing.T) {
 	}
 	must(t, p.stage.end())
 }
+
+// TestANewLeaderAsksAnewWhoIsReady: a member may have restarted while another led, and must not be offered the lead before it answers.
+func TestANewLeaderAsksAnewWhoIsReady(t *testing.T) {
+	p := staged(t, Options{})
+	must(t, errors.Join(p.run(electionTicks), p.transfer(2), p.run(electionTicks)))
+	p.cut([]uint64{3}, true)
+	must(t, errors.Join(p.transfer(1), p.run(heartbeatTicks+1)))
+	view := p.stage.actors[1].member.view.Load()
+	if len(view.Peers) != 2 || slices.ContainsFunc(view.Peers, func(p Peer) bool { return p.Starting != (p.Node == 3) }) {
+		t.Errorf("%+v", view)
+	}
+}

@@ -1,9 +1,11 @@
 package raftlog
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/warrenmq/warren/store/entries"
@@ -64,6 +66,19 @@ func TestNothingIsRememberedOfEntriesThatMayBeReplaced(t *testing.T) {
 			if list, err := l.Entries(index, l.last+1, 1); err != nil || list[0].GetTerm() != term {
 				t.Errorf("term %d: %v, %v", term, list, err)
 			}
+		}
+	}
+}
+
+// TestADamagedEntryCountsAsCompactedOnlyOnceItIsApplied: before that, raft would take it for a conflict, and replace entries that the member
+// has acknowledged.
+func TestADamagedEntryCountsAsCompactedOnlyOnceItIsApplied(t *testing.T) {
+	n := start(t, vfs.NewMem(), Options{})
+	defer n.stop()
+	l := &raftLog{entries: entries.New(n.store, 1), last: 3, handed: 1, damaged: func(error) {}}
+	for index, want := range map[uint64]error{1: raft.ErrCompacted, 2: entries.ErrDamaged} {
+		if _, err := l.Term(index); !errors.Is(err, want) {
+			t.Errorf("entry %d: %v", index, err)
 		}
 	}
 }

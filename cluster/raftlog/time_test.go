@@ -69,6 +69,18 @@ func TestTimeFollowsTheNewestEntryThatHasOne(t *testing.T) {
 	}
 }
 
+// TestTimeGoesOnFromAReceivedSnapshot, also if the last heartbeat had an earlier time.
+func TestTimeGoesOnFromAReceivedSnapshot(t *testing.T) {
+	for _, heard := range []int64{0, 2000} {
+		clock := &logTime{clock: func() int64 { return 1000 }}
+		clock.hear(heard)
+		clock.catchUp(7000)
+		if stamped := clock.stamp(); stamped != 7000 {
+			t.Errorf("after a heartbeat of %d, the next entry is of %d", heard, stamped)
+		}
+	}
+}
+
 // TestAMemberThatReturnsToAQuietGroup and leads it goes on with the group's time: not with its own clock, nor from the last entry, which is old.
 func TestAMemberThatReturnsToAQuietGroup(t *testing.T) {
 	const hour = 3600_000
