@@ -108,13 +108,20 @@ func TestAnEntryRotsThatAMemberLacks(t *testing.T) {
 	for name, c := range map[string]struct {
 		behind uint64 // how far behind the member's last entry the rotten one is
 		two    bool   // the third member is gone
-	}{"the last that it has": {0, false}, "one that it lacks": {2, false}, "two members, the last that it has": {0, true}, "two members": {2, true}} {
+		old    bool   // there is a snapshot from before the entry
+	}{
+		"the last that it has": {}, "one that it lacks": {behind: 2}, "two members, the last that it has": {two: true},
+		"two members": {behind: 2, two: true}, "two members, an old snapshot": {behind: 2, two: true, old: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			seeded(t, 1)
 			p := ledOnRealFiles(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
 			leader, late := p.stage.actors[1], p.stage.actors[3]
 			for seq := range uint64(6) {
 				if seq == 1 {
+					if c.old {
+						p.snapshotAll()
+					}
 					p.cut([]uint64{3}, true)
 				}
 				must(t, leader.propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: seq + 1}, Data: fmt.Appendf(nil, "%0*d", recentBytes/2, seq)}))
