@@ -106,7 +106,11 @@ func (c *Copies) needed(l *Layout) (needed bool) {
 			return true
 		}
 		if !l.Holds(id, c.Node) { // a group that moves away may not have left yet; its only copy counts even if it cannot be opened
-			moving = moving || c.serves(id) || l.Of(id).From == c.Node
+			only := l.Of(id).From == c.Node
+			if only && !c.serves(id) && c.Member.Has(id) {
+				c.sayObstacle(id, "it holds the only copy of the group, and cannot open it: export what can be read, then see warren ctl give_up_group")
+			}
+			moving = moving || only || c.serves(id)
 			continue
 		}
 		members := len(l.Of(id).Members)
@@ -114,11 +118,7 @@ func (c *Copies) needed(l *Layout) (needed bool) {
 			continue
 		}
 		if members > 1 || damage[id] != nil {
-			if !c.said {
-				c.said = true
-				c.Logger.Error().Err(c.permanent).Uint64("group", id).
-					Msg("this node cannot be rid of its damage as long as the group has too few other members: add nodes, or delete the queues in it")
-			}
+			c.sayObstacle(id, "the group has too few other members: add nodes, or delete the queues in it")
 			return true
 		}
 		moving = true
@@ -127,4 +127,12 @@ func (c *Copies) needed(l *Layout) (needed bool) {
 		c.Member.Spare()
 	}
 	return moving
+}
+
+// sayObstacle logs, once for each group, why it keeps the node from starting again.
+func (c *Copies) sayObstacle(id uint64, why string) {
+	if !c.said[id] {
+		c.said[id] = true
+		c.Logger.Error().Err(c.permanent).Uint64("group", id).Msg("this node cannot be rid of its damage as long as " + why)
+	}
 }

@@ -125,6 +125,9 @@ func TestANodeGivesUpNothingWhileADamagedCopyIsNeeded(t *testing.T) {
 			if n.pass(map[uint64]Place{1: three, 2: c.place}, 20); n.copies.givesUp != nil {
 				t.Fatalf("done was %q", n.done)
 			}
+			if said := strings.Count(n.logged.String(), "give_up_group"); said != int(c.place.From) {
+				t.Errorf("the way out is named %d times: %s", said, &n.logged)
+			}
 			n.free[2], c.place.From = true, 0
 			if n.pass(map[uint64]Place{1: three, 2: c.place}, 20); !n.copies.left {
 				t.Errorf("it stays for ever: done was %q", n.done)

@@ -18,7 +18,7 @@ type healing struct {
 	permanent error                // damage that the node cannot get rid of
 	givesUp   error                // why it gives up all its groups; nil: it does not
 	given     map[uint64]bool      // the groups it has given up
-	said      bool                 // the obstacle to giving them up was logged
+	said      map[uint64]bool      // the groups that were logged as obstacles to that
 	round     *round               // the poll on whether it may begin; nil: it does not intend to
 	reopened  bool                 // a damaged copy is used again, and has forgotten its damage
 	left      bool                 // Member.Anew was called
@@ -26,7 +26,10 @@ type healing struct {
 }
 
 func newHealing() healing {
-	return healing{met: map[uint64]bool{}, spoilt: map[uint64]bool{}, closed: map[uint64]time.Time{}, given: map[uint64]bool{}, eras: map[uint64]uint64{}}
+	return healing{
+		met: map[uint64]bool{}, spoilt: map[uint64]bool{}, closed: map[uint64]time.Time{}, given: map[uint64]bool{}, said: map[uint64]bool{},
+		eras: map[uint64]uint64{},
+	}
 }
 
 // releaseRequest is a request to a group's leader to release the damaged copy here.
