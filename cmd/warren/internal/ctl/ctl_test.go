@@ -83,6 +83,7 @@ func TestLists(t *testing.T) {
 		{"-s list_queues", "a\t3\nb\\tc\t0\n"},
 		{"list_queues --silent --vhost=v/1", ""},
 		{"-q list_queues durable,arguments policy name", "durable\targuments\tpolicy\tname\ntrue\t[{\"x-max-length\",5},{\"x-y\",\"z\"}]\t\ta\nfalse\t[]\t\tb\\tc\n"},
+		{"-q list_queues messages name,messages", "messages\tname\n3\ta\n0\tb\\tc\n"},
 		{"list_queues --formatter json", "[\n{\"name\":\"a\",\"messages\":3}\n,{\"name\":\"b\\tc\",\"messages\":0}\n]\n"},
 		{"list_queues --formatter=json arguments", "[\n{\"arguments\":[[\"x-max-length\",\"long\",5],[\"x-y\",\"longstr\",\"z\"]]}\n,{\"arguments\":[]}\n]\n"},
 		{"list_queues -p v/1 --formatter json", "[\n]\n"},

@@ -238,9 +238,14 @@ func (l *listing) names() []string {
 	return slices.Compact(slices.Sorted(slices.Values(each(l.all(), column.title))))
 }
 
-// wanted returns the column names in the arguments, which are separated by spaces or commas.
-func wanted(args []string) []string {
-	return strings.FieldsFunc(strings.Join(args, " "), func(r rune) bool { return r == ' ' || r == ',' })
+// wanted returns the column names in the arguments, which are separated by spaces or commas. A repeated name counts once.
+func wanted(args []string) (names []string) {
+	for name := range strings.FieldsFuncSeq(strings.Join(args, " "), func(r rune) bool { return r == ' ' || r == ',' }) {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (l *listing) check(args []string) string {
