@@ -14,8 +14,8 @@ async function declare(vhost, names) {
   });
 }
 
-/** Has the API say that all queues of a vhost, and one exchange, get 7 messages a second. */
-async function pretendLoad(page, vhost, exchange) {
+/** Has the API say that all queues of a vhost get 7 messages a second, and its exchanges these rates. */
+async function pretendLoad(page, vhost, rates) {
   const details = { rate: 7 };
   await page.route(`**/api/queues/${vhost}?*`, async (route) => {
     const list = await (await route.fetch()).json();
@@ -23,7 +23,7 @@ async function pretendLoad(page, vhost, exchange) {
   });
   await page.route(`**/api/exchanges/${vhost}?*`, async (route) => {
     const list = await (await route.fetch()).json();
-    await route.fulfill({ json: list.map((x) => (x.name === exchange ? { ...x, message_stats: { publish_in_details: details } } : x)) });
+    await route.fulfill({ json: list.map((x) => (x.name in rates ? { ...x, message_stats: { publish_in_details: { rate: rates[x.name] } } } : x)) });
   });
 }
 
@@ -39,11 +39,12 @@ does('a queue is found by its name though it is not among the busiest', async ({
 });
 
 does('what comes through the default exchange is not drawn on a binding', async ({ page }) => {
-  for (const [vhost, exchange, flowing] of [['bound', 'amq.direct', 1], ['unbound', '', 0]]) {
+  for (const [vhost, rates, drawn] of [['bound', { 'amq.direct': 7 }, [7]], ['unbound', { '': 7 }, []], ['both', { '': 5, 'amq.direct': 2 }, [2]]]) {
     await declare(vhost, ['work']);
-    await pretendLoad(page, vhost, exchange);
+    await pretendLoad(page, vhost, rates);
     await go(page, `flow/${vhost}`);
-    assert.equal(await page.locator('.way.flows').count(), flowing, vhost);
+    const titles = await page.locator('.way.flows title').allTextContents();
+    assert.deepEqual(titles.map((title) => Number(title.match(/\d+/)[0])), drawn, vhost);
   }
   await go(page, 'queues');
   await page.unrouteAll({ behavior: 'ignoreErrors' });
@@ -58,7 +59,7 @@ does('dead letters without a routing key of their own are drawn to no queue', as
 
 does('names stay in their boxes, and a key does not take in its rate', async ({ page }) => {
   await declare('wide', ['W'.repeat(255), 'ORDERS.PAYMENTS.DEADLETTERS', '🐇'.repeat(63), 'הזמנות']);
-  await pretendLoad(page, 'wide', 'amq.direct');
+  await pretendLoad(page, 'wide', { 'amq.direct': 7 });
   await go(page, 'flow/wide');
   const right = (selector) => page.locator(selector).evaluateAll((all) => all.map((one) => one.getBoundingClientRect().right));
   const [boxes, names] = [await right('.spot rect'), await right('.spot .name')];

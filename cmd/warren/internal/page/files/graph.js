@@ -93,11 +93,14 @@ function rates(spots, ways, queues) {
   const direct = fed.has('x ');
   for (const way of ways) if (way.kind === 'dead') fed.add(way.to);
   reach(fed, ways.filter((way) => way.to.startsWith('x ')), 'from', 'to');
+  // Nor does a way carry more than its exchange gets, which is known if only publishers feed that.
+  const ends = new Set(ways.map((way) => way.to));
+  const most = (/** @type {string} */ id) => (direct && !ends.has(id) ? /** @type {Spot} */ (spots.get(id)).rate : Infinity);
   const to = Map.groupBy(ways.filter(({ kind }) => kind !== 'dead'), (way) => way.to);
   const from = Map.groupBy(ways.filter(({ kind }) => kind === 'consumer'), (way) => way.from);
   for (const q of queues) {
     const [ins, outs] = [to.get(`q ${q.name}`) ?? [], from.get(`q ${q.name}`) ?? []];
-    if (ins.length === 1 && (!direct || fed.has(ins[0].from))) ins[0].rate = flowing(q, 'publish');
+    if (ins.length === 1 && (!direct || fed.has(ins[0].from))) ins[0].rate = Math.min(flowing(q, 'publish'), most(ins[0].from));
     if (outs.length === 1) outs[0].rate = flowing(q, 'deliver_get');
   }
   for (const way of ways) way.flows = Boolean(way.rate);
