@@ -69,7 +69,12 @@ func TestAQueueWithManyBindingsIsDeletedInTimeOrNotAtAll(t *testing.T) {
 	for inTime, want := range []int{1203, 2} { // by the number of transactions in time: the pairs that are left
 		n := starting(t, startEtcd(t), "a")
 		must(t, n.copy(t.Context(), boundQueue(1200)))
-		editor, err := topology.Open(t.Context(), n.metadata.Store, topology.Options{})
+		options := n.metadata.Options
+		options.LeaseOf, options.Timeout = n.metadata.Store, time.Minute // only the caller's deadline is to pass
+		patient, err := etcdmeta.Open(t.Context(), options)
+		must(t, err)
+		t.Cleanup(func() { must(t, patient.Close()) })
+		editor, err := topology.Open(t.Context(), patient, topology.Options{})
 		must(t, err)
 		way := &stalled{n.client.KV, make(chan struct{}, 1), time.After(3 * time.Second)}
 		for range inTime {
@@ -79,7 +84,7 @@ func TestAQueueWithManyBindingsIsDeletedInTimeOrNotAtAll(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		err = editor.DeleteQueue(ctx, "v", "q", 0, nil)
 		cancel()
-		if left, _, _ := n.metadata.Load(t.Context(), nil); len(left) != want || (err == nil) != (inTime > 0) {
+		if left, _, _ := patient.Load(t.Context(), nil); len(left) != want || (err == nil) != (inTime > 0) {
 			t.Errorf("%d transactions in time: %d pairs are left, want %d; %v", inTime, len(left), want, err)
 		}
 	}
