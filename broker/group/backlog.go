@@ -283,7 +283,7 @@ func (g *Group) list(s *laggingSession) {
 func (g *Group) forget() {
 	g.waiting(g.unpin)
 	g.backlog = backlog{fetching: g.backlog.fetching}
-	g.held = map[queue.SessionKey][]Event{}
+	g.held = map[queue.SessionKey]*hold{}
 }
 
 // waiting visits every pinned effect, and some without a payload.
@@ -294,9 +294,9 @@ func (g *Group) waiting(visit func(*queue.Effect)) {
 			l.rest.each(visit)
 		}
 	}
-	for _, held := range g.held {
-		for i := range held {
-			visit(&held[i].Effect)
+	for _, h := range g.held {
+		for i := range h.events {
+			visit(&h.events[i].Effect)
 		}
 	}
 }

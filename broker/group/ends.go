@@ -44,10 +44,8 @@ func (g *Group) completeEnds() {
 	ends := maps.Clone(g.ends)
 	g.following.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(ends)) {
-		g.enders[ends[id]] = true
-		g.gone(id)
+		g.holdFor(ends[id], g.gone(id))
 	}
-	g.ended = false
 }
 
 // beginRemoval records the first attempt to remove the metadata of a queue that has ended; during later ones a message revives the queue.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // counts gives what a declaration is told of a queue, behind all that was proposed and what the group has proposed for that.
@@ -190,4 +191,40 @@ func TestANewLeaderOutwaitsTheRemovalOfARevivedQueue(t *testing.T) {
 			t.Errorf("nobody has removed it: %+v", c)
 		}
 	})
+}
+
+// TestACancelWaitsOnlyForItsOwnQueue: on a busy broker some queue is always being removed.
+func TestACancelWaitsOnlyForItsOwnQueue(t *testing.T) {
+	w := newWorld(t)
+	removed := w.endQueue("earlier", queue.SessionKey{Node: 1, Session: 101}, 1)
+	for request := uint32(1); request <= 2; request++ {
+		mine := w.endQueue(fmt.Sprint("mine", request), me, request)
+		others := removed
+		removed = w.endQueue(fmt.Sprint("later", request), queue.SessionKey{Node: 1, Session: 102}, request)
+		others()
+		w.want()
+		mine()
+		w.want(fmt.Sprint("answer to ", request))
+	}
+}
+
+// TestTwoCancelsWaitForBothQueues, whichever is removed first.
+func TestTwoCancelsWaitForBothQueues(t *testing.T) {
+	w := newWorld(t)
+	first, second := w.endQueue("a", me, 1), w.endQueue("b", me, 2)
+	first()
+	w.want()
+	second()
+	w.want("answer to 1", "answer to 2")
+}
+
+// endQueue has a session cancel the only consumer of a new auto-delete queue. It returns what to call when the metadata are gone.
+func (w *world) endQueue(name string, by queue.SessionKey, request uint32) (removed func()) {
+	q := w.declareAs(topology.QueueDeclaration{VHost: "/", Name: name, AutoDelete: true})
+	var b queue.Batch
+	b.Add(declare(q))
+	b.Add(&queue.Attach{Queue: queue.ID(q.ID), Consumer: request})
+	b.Add(&queue.Detach{Consumer: request, Request: request})
+	w.must(w.group.Propose(oplog.Batch{From: oplog.Origin{Node: by.Node, Session: by.Session}, Data: b.Bytes()}))
+	return <-w.gone
 }

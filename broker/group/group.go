@@ -90,13 +90,11 @@ type Group struct {
 	outgo               outgoing
 	backlog             backlog
 	timer               atomic.Pointer[time.Timer]
-	leaving             int                          // deleted queues whose metadata are not gone yet
-	ended               bool                         // the last command deleted a queue: its answer waits for the metadata
-	mayHaveParked       atomic.Bool                  // messages may be parked for queues that the metadata do not have
-	held                map[queue.SessionKey][]Event // such answers, and the events queued after them
+	mayHaveParked       atomic.Bool                // messages may be parked for queues that the metadata do not have
+	ended               []*removal                 // of the queues that have ended since the last answer
+	held                map[queue.SessionKey]*hold // see hold.go
 
 	ends      map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
-	enders    map[queue.SessionKey]bool     // the sessions that caused those deletions under an earlier leader
 	removing  map[queue.ID]bool             // queues that have ended, during the first attempt to remove their metadata; guarded by following
 	dooms     map[queue.ID]int              // how many removals may still hit a queue that has ended; guarded by following
 	deletions map[queue.ID]*deletion        // queues that clients have deleted and that are still in the Catalog; guarded by following
@@ -122,8 +120,7 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	}
 	g := &Group{ID: id, hooks: hooks, inboxes: inboxes, logger: logger.With().Uint64("group", id).Logger()}
 	g.Flight.Resize(flightBytes)
-	g.held = map[queue.SessionKey][]Event{}
-	g.ends, g.enders = map[queue.ID]queue.SessionKey{}, map[queue.SessionKey]bool{}
+	g.held, g.ends = map[queue.SessionKey]*hold{}, map[queue.ID]queue.SessionKey{}
 	g.removing, g.dooms, g.deletions = map[queue.ID]bool{}, map[queue.ID]int{}, map[queue.ID]*deletion{}
 	g.set = queue.NewSet(func(index uint64, bytes int64) { g.log.Account(index, bytes) })
 	g.set.Deleted, g.set.Spill = g.deleted, g.handle

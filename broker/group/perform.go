@@ -21,7 +21,7 @@ func (g *Group) perform(effects []queue.Effect, entries []oplog.Entry) {
 				g.hooks.Work(g, e.Queue)
 			}
 		case queue.Gone:
-			g.gone(e.Queue)
+			g.ended = append(g.ended, g.gone(e.Queue))
 		case queue.Unknown:
 			g.unknown(e.Queue)
 		case queue.WakeAt:
@@ -30,11 +30,15 @@ func (g *Group) perform(effects []queue.Effect, entries []oplog.Entry) {
 			if gate := g.inboxes.gate; gate != nil {
 				gate.NodeDown(g.ID, e.Number)
 			}
+		case queue.Answer: // a command's answer follows the deletions that it causes
+			g.holdFor(e.To, g.ended...)
+			g.ended = nil
+			fallthrough
 		default:
 			g.sendEvent(Event{Effect: *e, Group: g.ID}, entries)
 		}
 	}
-	g.ended = false
+	g.ended = nil
 	g.outgo.send(g.inboxes)
 }
 
@@ -69,39 +73,11 @@ func cancelled(e *queue.Effect) queue.Effect {
 	return queue.Effect{Kind: queue.Cancelled, Outcome: queue.Empty, To: e.To, Queue: e.Queue, Consumer: e.Consumer, Channel: e.Channel}
 }
 
-// gone reports a queue's self-deletion to the metadata.
-func (g *Group) gone(id queue.ID) {
-	g.leaving++
-	g.ended = true
-	g.beginRemoval(id)
-	g.hooks.QueueGone(id, func() {
-		g.following.Lock()
-		delete(g.removing, id)
-		g.following.Unlock()
-		_ = g.log.Do(func() { // a closed log has no sessions to answer
-			if g.leaving--; g.leaving == 0 {
-				g.releaseHeld()
-			}
-		})
-	})
-}
-
-// sendEvent sends an event to its session, or queues it after events that it must not overtake.
-//
-// The answer to a command that has deleted a queue waits until the metadata are updated, so that a client that learns of the last
-// consumer's cancellation finds the auto-delete queue gone. The session's later events about consumers and requests wait for that answer.
-// Deliveries also wait for their bytes.
+// sendEvent sends an event to its session, or queues it after events that it must not overtake: see hold.go and backlog.go.
 func (g *Group) sendEvent(e Event, entries []oplog.Entry) {
-	if e.Kind == queue.Answer && (g.ended || g.enders[e.To]) {
-		g.ended = false
-		if g.leaving > 0 && g.held[e.To] == nil {
-			g.held[e.To] = []Event{e}
-			return
-		}
-	}
 	if keepsOrder(e.Kind) {
-		if held := g.held[e.To]; held != nil {
-			g.held[e.To] = append(held, g.pin(e))
+		if h := g.held[e.To]; h != nil && (h.events != nil || e.Kind == queue.Answer) {
+			h.events = append(h.events, g.pin(e))
 			return
 		}
 		if l := g.backlog.line(&e); l != nil {
@@ -133,19 +109,6 @@ func (g *Group) delivered() {
 // keepsOrder reports whether an event of that kind must not overtake a held answer. Confirms may, since they are unrelated.
 func keepsOrder(kind queue.Kind) bool {
 	return kind != queue.Confirm && kind != queue.Refuse && kind != queue.Applied
-}
-
-// releaseHeld sends the events that were held back.
-func (g *Group) releaseHeld() {
-	clear(g.enders)
-	for to, held := range g.held {
-		delete(g.held, to)
-		for i := range held {
-			g.unpin(&held[i].Effect)
-			g.sendEvent(held[i], nil)
-		}
-	}
-	g.outgo.send(g.inboxes)
 }
 
 // wakeAt arms the timer for a Tick at a log time.

@@ -112,8 +112,8 @@ func (g *Group) dropBehind(of *ResumingSession, all bool) (others []queue.Effect
 
 // dropHeld is dropBehind for events that are held until a queue's metadata are gone.
 func (g *Group) dropHeld(of *ResumingSession) (others []queue.Effect) {
-	if held := g.held[of.Key]; held != nil {
-		g.held[of.Key] = slices.DeleteFunc(held, func(e Event) bool {
+	if h := g.held[of.Key]; h != nil {
+		h.events = slices.DeleteFunc(h.events, func(e Event) bool {
 			named := of.names(e.Consumer)
 			if named {
 				others = g.withdraw(&e.Effect, others)
