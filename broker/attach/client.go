@@ -41,6 +41,7 @@ type Client struct {
 	held      []*session // sessions with a batch that waits for others
 	life      uint64     // of the owner; 0: not known
 	dead      bool       // the owner is not alive
+	cutOff    bool       // the connection to the owner has broken since the last attachment
 	closed    bool
 }
 
@@ -214,6 +215,7 @@ func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 			c.drop(s)
 		}
 	}
+	c.cutOff = false
 	c.asProposed(first) // a connection publishes on one session, and sends requests and acks on another: neither may overtake
 	for _, s := range gone {
 		s.leaving = s.leaving && !ended // otherwise its Down, and the rest of that batch, may have come too late
@@ -237,7 +239,7 @@ func (c *Client) handInAgain(s *session, last uint64, ended bool) bool {
 		s.noteUnheard(last)
 		c.handInFrom(s, 0)
 		s.trim()
-	case c.Owner != 0: // the owner restarted before its absence was noticed
+	case c.Owner != 0 && (!ended || !c.cutOff): // the owner has restarted or lost its lease, before that was noticed here
 		c.tell(s, s.groupLost(c.Group))
 		s.stale = last > 0
 	default:

@@ -185,6 +185,7 @@ func (c *Client) Refused(from, epoch, hint uint64) {
 
 // Lost is called when the connection to a node is broken.
 func (c *Client) Lost(node uint64) {
+	c.cutOff = c.cutOff || node == c.Owner
 	if c.leader == node {
 		c.restartSearch(0)
 	}

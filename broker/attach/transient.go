@@ -11,6 +11,9 @@ import (
 // A transient group has its queues on one node and loses them with that node. The Client then answers the submitted batches itself, as for
 // queues that are gone. If the node comes back, the group starts empty, and the sessions' batch numbers restart. If the node was alive all
 // along, the group must forget the sessions first.
+//
+// An owner that has ended this node's sessions while it could not reach them keeps its queues, and may have taken messages whose confirms
+// were lost. Those sessions get no refusals: they are forgotten, as by any other group.
 
 // Lives is called with the live nodes and the current life of each.
 func (c *Client) Lives(nodes map[uint64]uint64) {

@@ -183,3 +183,37 @@ func TestTheAccountOutlivesAForgottenSession(t *testing.T) {
 		t.Errorf("of 3 messages, these are counted: %v", published)
 	}
 }
+
+// TestANodeThatTheOwnerTookForGone: the queue lives on with a message whose confirm was lost, so the publisher must not get a nack.
+func TestANodeThatTheOwnerTookForGone(t *testing.T) {
+	w := newWorld(t, func(env *Env) { env.Owner = func(uint64) uint64 { return 1 } })
+	w.ended = func(queue.SessionKey) {}
+	id, s, other := w.declare("q"), w.session(4, 100), w.session(1, 200)
+	s.publish(id, 1, 1)
+	s.until("a confirm", func() bool { return s.applied == 1 })
+	other.do(&queue.Attach{Queue: id, Consumer: 1, Request: 1, Channel: 1, Window: window})
+	w.network.silence(1, 4, true)
+	s.publish(id, 2, 2)
+	other.until("both messages", func() bool { return len(other.got) == 2 })
+	other.do(&queue.Down{Node: 4, Last: queue.Everything, Lost: true, Request: 2})
+	other.until("an answer", func() bool { return len(other.answers[2]) == 1 })
+	w.network.silence(1, 4, false)
+	w.network.cut(1, 4)
+	s.until("an answer", func() bool { return s.applied == 2 })
+	if s.refused != 0 || !s.forgotten {
+		t.Errorf("%d delivered messages are refused; forgotten: %v", s.refused, s.forgotten)
+	}
+}
+
+// TestAnOwnerThatHasLostItsLease ends the sessions of other nodes. They have missed no answer, and live on.
+func TestAnOwnerThatHasLostItsLease(t *testing.T) {
+	w := newWorld(t, func(env *Env) { env.Owner = func(uint64) uint64 { return 1 } })
+	id, s := w.declare("q"), w.session(4, 100)
+	w.links[4].Lost(1) // before the attachment
+	s.do(&queue.Attach{Queue: id, Consumer: 1, Request: 1, Channel: 1, Window: window})
+	s.until("an answer", func() bool { return s.applied == 1 })
+	w.session(1, 200).do(&queue.Down{Node: 4, Last: queue.Everything, Lost: true})
+	s.until("the consumer's end", func() bool { return len(s.told) == 1 })
+	s.publish(id, 1, 1)
+	s.until("a confirm", func() bool { return len(s.confirmed) == 1 && s.refused == 0 })
+}
