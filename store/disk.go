@@ -39,8 +39,9 @@ type disk struct {
 	values   *values.Log
 	syncTime syncTime
 	log      atomic.Pointer[logFile] // the newest
-	shares   atomic.Bool             // files may be linked: see Store.KeepCopy
-	closing  atomic.Bool             // aborts copies in progress: see Store.Checkpoint
+	needed   neededLogs
+	shares   atomic.Bool // files may be linked: see Store.KeepCopy
+	closing  atomic.Bool // aborts copies in progress: see Store.Checkpoint
 }
 
 // written counts what went to the disk.
@@ -134,11 +135,18 @@ func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (v
 	if err := d.checkPlace(); err != nil {
 		return nil, d.failOn(err)
 	}
+	d.needed.flushed(from)
 	f, err := d.FS.ReuseForWrite(from, to, category)
 	if errors.Is(err, os.ErrNotExist) { // the spare log was removed from outside
 		return d.Create(to, category)
 	}
 	return d.forWriting(to, category, f, err)
+}
+
+// Remove implements vfs.FS.
+func (d *disk) Remove(name string) error {
+	d.needed.flushed(name)
+	return d.FS.Remove(name)
 }
 
 // Rename implements vfs.FS.

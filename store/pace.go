@@ -43,7 +43,7 @@ func (s *Store) Stuck() error {
 	return nil
 }
 
-// pace blocks commits while compactions lag, and adjusts the cache after each flush. It runs until the store is closed.
+// pace blocks commits while compactions lag. After each flush it adjusts the cache, and the list of needed logs. It runs until the store is closed.
 func (s *Store) pace() {
 	for {
 		select {
@@ -52,6 +52,7 @@ func (s *Store) pace() {
 		case <-s.pacer.flushed:
 		}
 		s.cache.adjust(s.DB.Metrics())
+		s.forgetFlushedLogs()
 		if s.compactionsLag() {
 			s.mu.Lock()
 			for !s.closed && s.compactionsLag() {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -61,25 +63,73 @@ func (f *logFile) detectLoss() {
 	}
 }
 
+// neededLogs lists the files of the write-ahead log whose content may be in no table, oldest first. There can be several for a long time:
+// Pebble does not flush a full memtable while it is small.
+type neededLogs struct {
+	mu   sync.Mutex
+	list []*logFile // its elements are never overwritten
+}
+
+func (n *neededLogs) all() []*logFile {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.list
+}
+
+func (n *neededLogs) add(log *logFile) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.list = append(n.list, log)
+}
+
+// flushed forgets a file, and the older ones. It ignores other names.
+func (n *neededLogs) flushed(name string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.list = n.list[slices.IndexFunc(n.list, func(log *logFile) bool { return log.name == name })+1:]
+}
+
+// forgetFlushedLogs spares each commit a look at the files that Pebble keeps for reuse.
+func (s *Store) forgetFlushedLogs() {
+	logs := s.disk.needed.all() // first: a log that begins meanwhile only makes the count too high
+	if flushed := len(logs) - int(s.DB.Metrics().WAL.Files); flushed > 0 {
+		s.disk.needed.flushed(logs[flushed-1].name)
+	}
+}
+
+// lostLog returns the newest needed file of the write-ahead log that was removed or truncated; nil if there is none.
+func (d *disk) lostLog() *logFile {
+	for _, log := range slices.Backward(d.needed.all()) {
+		if log != d.log.Load() { // that one is looked at before each write
+			log.detectLoss()
+		}
+		if log.lost.Load() && slices.Contains(d.needed.all(), log) { // Pebble may have dropped it meanwhile
+			return log
+		}
+	}
+	return nil
+}
+
 // flushIfLogLost ensures that the next start finds everything written. The write-ahead log's files end in .log, so operators and clean-up
 // jobs may delete them. Their content is then still in memory, and is flushed to tables.
 func (s *Store) flushIfLogLost() error {
 	if err := s.disk.checkPlace(); err != nil {
 		return err
 	}
-	log := s.disk.log.Load()
-	if !log.lost.Load() {
+	log := s.disk.lostLog()
+	if log == nil {
 		return nil
 	}
 	if err := s.DB.Flush(); err != nil {
 		return err
 	}
+	s.disk.needed.flushed(log.name)
 	s.say("%s was removed, moved or emptied. It held messages, which were written again from memory; a crash before that would have lost them. "+
 		"Keep log rotation and clean-up jobs out of the data directory", log.name)
 	return nil
 }
 
-// SaveLostLog writes the content of the write-ahead log to tables if its file was removed or truncated, without waiting for the next write.
+// SaveLostLog writes the content of the write-ahead log to tables if one of its files was removed or truncated, without waiting for the next write.
 func (s *Store) SaveLostLog() error {
 	if s.readOnly {
 		return nil

@@ -4,47 +4,52 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestALogThatIsClearedAway costs nothing once the store has written again, made a copy, or stopped.
-func TestALogThatIsClearedAway(t *testing.T) {
-	changes := map[string]func(path string) error{
-		"removed": os.Remove,
-		"moved":   func(path string) error { return os.Rename(path, path+".1") },
-		"emptied": func(path string) error { return os.Truncate(path, 0) },
-		"rotated": func(path string) error {
-			return errors.Join(os.Rename(path, path+".1"), os.WriteFile(path, nil, 0o600))
-		},
+// logChanges are what log rotation and clean-up jobs do to a file.
+var logChanges = map[string]func(path string) error{
+	"removed": os.Remove,
+	"moved":   func(path string) error { return os.Rename(path, path+".1") },
+	"emptied": func(path string) error { return os.Truncate(path, 0) },
+	"rotated": func(path string) error {
+		return errors.Join(os.Rename(path, path+".1"), os.WriteFile(path, nil, 0o600))
+	},
+}
+
+// logRescues are the occasions on which a store saves a lost log. Each leaves a directory in to.
+var logRescues = map[string]func(t *testing.T, s *Store, dir, to string){
+	"a crash behind a write":                       crashBehind("3"),
+	"a crash behind a write that begins a new log": crashBehind(strings.Repeat("3", 600<<10)),
+	"a copy": func(t *testing.T, s *Store, _, to string) { must(t, s.Checkpoint(to)) },
+	"a stop": func(t *testing.T, s *Store, dir, to string) { must(t, errors.Join(s.Close(), os.Rename(dir, to))) },
+}
+
+func crashBehind(value string) func(t *testing.T, s *Store, dir, to string) {
+	return func(t *testing.T, s *Store, dir, to string) {
+		s.set(t, "c", value)
+		s.failure.failed.Store(true) // so that closing saves nothing
+		must(t, errors.Join(s.Close(), os.Rename(dir, to)))
 	}
-	ends := map[string]func(t *testing.T, s *Store, dir, to string){
-		"a crash behind a write": func(t *testing.T, s *Store, dir, to string) {
-			s.set(t, "c", "3")
-			s.failure.failed.Store(true) // so that closing saves nothing
-			must(t, errors.Join(s.Close(), os.Rename(dir, to)))
-		},
-		"a copy": func(t *testing.T, s *Store, _, to string) { must(t, s.Checkpoint(to)) },
-		"a stop": func(t *testing.T, s *Store, dir, to string) { must(t, errors.Join(s.Close(), os.Rename(dir, to))) },
-	}
-	for how, change := range changes {
-		for then, end := range ends {
+}
+
+// clearLogsAway tries each change and each rescue on the files that fill returns. It has written the pairs a=1 and b=2.
+func clearLogsAway(t *testing.T, fill func(t *testing.T, s *Store) (logs []string)) {
+	for how, change := range logChanges {
+		for then, rescue := range logRescues {
 			t.Run(how+", "+then, func(t *testing.T) {
 				dir, to, said := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "after"), make(chan string, 16)
 				s, err := Open(dir, Options{Fatal: func(err error) { t.Error(err) }, Log: func(format string, _ ...any) { said <- format }})
 				must(t, err)
 				defer s.Close()
-				s.set(t, "a", "1")
-				must(t, s.DB.Flush()) // which leaves a spare log
-				s.set(t, "b", "2")
-				logs, err := filepath.Glob(filepath.Join(dir, "*.log"))
-				must(t, err)
-				for _, path := range logs {
+				for _, path := range fill(t, s) {
 					must(t, change(path))
 				}
-				end(t, s, dir, to)
+				rescue(t, s, dir, to)
 				if len(said) != 1 || !strings.Contains(<-said, "Keep log rotation") {
 					t.Error("it is not said, once")
 				}
@@ -54,6 +59,59 @@ func TestALogThatIsClearedAway(t *testing.T) {
 				after.want(t, "a", "1", "b", "2")
 			})
 		}
+	}
+}
+
+func (s *Store) logs(t *testing.T) []string {
+	t.Helper()
+	logs, err := filepath.Glob(filepath.Join(s.dir, "*.log"))
+	must(t, err)
+	return logs
+}
+
+// TestALogThatIsClearedAway costs nothing once the store has written again, made a copy, or stopped.
+func TestALogThatIsClearedAway(t *testing.T) {
+	clearLogsAway(t, func(t *testing.T, s *Store) []string {
+		s.set(t, "a", "1")
+		must(t, s.DB.Flush()) // which leaves a spare log
+		s.set(t, "b", "2")
+		return s.logs(t)
+	})
+}
+
+// TestAnOlderLogThatIsClearedAway is saved too. A quiet store needs it for long, and a clean-up job that goes by age takes only that one.
+func TestAnOlderLogThatIsClearedAway(t *testing.T) {
+	clearLogsAway(t, func(t *testing.T, s *Store) []string {
+		s.set(t, "a", "1")
+		s.beginLog(t, "") // so little that a stop does not flush it
+		s.set(t, "b", "2")
+		return s.logs(t)[:1]
+	})
+}
+
+// beginLog fills the memtable, until a new file of the log begins. A small memtable is not flushed then.
+func (s *Store) beginLog(t *testing.T, value string) {
+	t.Helper()
+	for file := s.newest.Load(); s.newest.Load() == file; {
+		s.set(t, slices.Repeat([]string{"z", value}, 500)...)
+	}
+}
+
+// TestLogsThatPebbleDropsAreNotLost, whether it reuses or removes them.
+func TestLogsThatPebbleDropsAreNotLost(t *testing.T) {
+	for _, logs := range []int{1, 6} { // Pebble keeps five for reuse
+		s, err := Open(t.TempDir(), Options{Log: t.Errorf})
+		must(t, err)
+		s.reclaimer.close() // so that nothing else tells which logs are flushed
+		for range logs {
+			s.beginLog(t, strings.Repeat("z", 400))
+		}
+		for range 2 {
+			must(t, s.DB.Flush())
+			s.DB.TestOnlyWaitForCleaning()
+			s.set(t, "a", "1")
+		}
+		must(t, s.Close())
 	}
 }
 

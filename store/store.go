@@ -213,7 +213,7 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	defer s.cache.Unref() // an open database has its own reference
 	options := pebbleOptions(o, d, lock, s.cache.Cache)
 	s.pacer.listen(options.EventListener)
-	options.EventListener.WALCreated = func(info pebble.WALCreateInfo) { s.newest.Store(uint64(info.FileNum)) }
+	options.EventListener.WALCreated = s.noteLog
 	if s.DB, err = pebble.Open(dir, options); err != nil {
 		if !maybeTransient(err) { // these reads are not retried, so even EIO may pass
 			err = Explain(err)
@@ -235,6 +235,14 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 		return nil, errors.Join(err, s.DB.Close())
 	}
 	return s, nil
+}
+
+// noteLog records that Pebble has begun a file of the write-ahead log.
+func (s *Store) noteLog(info pebble.WALCreateInfo) {
+	if info.Err == nil {
+		s.newest.Store(uint64(info.FileNum))
+		s.disk.needed.add(s.disk.log.Load())
+	}
 }
 
 // Get reads a value, which the caller owns. ok is false if there is no such key.
