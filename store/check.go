@@ -44,22 +44,34 @@ func checkTables(fs vfs.FS, dir string, known manifestState) error {
 	return fmt.Errorf("%w (tables that are not whole: %d of %d); %s", wrong[first], len(wrong), len(known.tables), recoveryAdvice)
 }
 
-// checkBegin rejects a directory whose log begins after the last write known to the manifest. The manifest is then truncated, and Pebble
-// would remove the tables that it does not name.
+// checkBegin rejects a directory whose log begins too late. Either its oldest file is lost, which Pebble would not notice. Or the manifest
+// is truncated, and Pebble would remove the tables that it does not name.
 func checkBegin(fs vfs.FS, dir string, known manifestState, files []WALFile) error {
-	for i := range files {
-		f := &files[i]
-		if f.Records == 0 {
-			continue
-		}
-		if f.Begin > known.next {
-			name, err := atomicfs.ReadMarker(fs, dir, manifestMarker)
-			return errors.Join(err, fmt.Errorf("%w: the end of the file %s is missing: it knows of writes up to %d, and file %s begins with %d; %s",
-				ErrDamaged, fs.PathJoin(dir, name), known.next, f.Path, f.Begin, recoveryAdvice))
-		}
+	first := slices.IndexFunc(files, func(f WALFile) bool { return f.Records > 0 })
+	if first < 0 {
 		return nil
 	}
-	return nil
+	lost, err := lacksOldestLog(fs, dir, known, &files[0])
+	if err != nil || !lost && files[first].Begin <= known.next {
+		return err
+	}
+	name, err := atomicfs.ReadMarker(fs, dir, manifestMarker)
+	return errors.Join(err, fmt.Errorf("%w: the writes before file %s are missing: an older *.log file was removed or emptied, or the file %s has lost its end; %s",
+		ErrDamaged, files[first].Path, fs.PathJoin(dir, name), recoveryAdvice))
+}
+
+// lacksOldestLog reports whether a log that has records has lost its first file. Sequence numbers cannot tell, since the manifest also
+// knows of writes that are in no table.
+//
+// The manifest names the first file, except between a start and the next flush. Then it is the one that the start has made, before its
+// options file. A file that others follow is never empty: it ends with a trailer.
+func lacksOldestLog(fs vfs.FS, dir string, known manifestState, oldest *WALFile) (bool, error) {
+	_, started, err := newestOptions(fs, dir)
+	if err != nil || started == 0 {
+		return false, err
+	}
+	info, err := fs.Stat(oldest.Path)
+	return err == nil && (oldest.Number > max(known.log, started) || info.Size() == 0), err
 }
 
 // checkMiddle rejects a log with a gap. Pebble would silently skip a missing or empty file.

@@ -72,21 +72,23 @@ func checkFilesAndOptions(fs vfs.FS, dir string) error {
 	return checkOptions(fs, dir)
 }
 
-// checkOptions parses Pebble's newest options file. Pebble does not open a directory in which that file is damaged.
-func checkOptions(fs vfs.FS, dir string) error {
+// newestOptions returns the name and the number of the options file that Pebble has written at the last start; "" and 0 if there is none.
+func newestOptions(fs vfs.FS, dir string) (newest string, highest uint64, err error) {
 	names, err := fs.List(dir)
-	if err != nil {
-		return err
-	}
-	newest, highest := "", uint64(0)
 	for _, name := range names {
 		digits, is := strings.CutPrefix(name, optionsPrefix)
 		if number, err := strconv.ParseUint(digits, 10, 64); is && err == nil && number > highest {
 			newest, highest = name, number
 		}
 	}
-	if newest == "" {
-		return nil
+	return newest, highest, err
+}
+
+// checkOptions parses Pebble's newest options file. Pebble does not open a directory in which that file is damaged.
+func checkOptions(fs vfs.FS, dir string) error {
+	newest, _, err := newestOptions(fs, dir)
+	if err != nil || newest == "" {
+		return err
 	}
 	path := fs.PathJoin(dir, newest)
 	f, err := fs.Open(path)

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -178,6 +179,55 @@ func TestNoOlderLogIsLostInSilence(t *testing.T) {
 	}
 }
 
+// TestTheOldestLogIsNotLostInSilence after a compaction. The manifest then knows of writes that are only in the log.
+func TestTheOldestLogIsNotLostInSilence(t *testing.T) {
+	for _, flushed := range []bool{false, true} { // without a flush since the start, the manifest names a log that never existed
+		fs := vfs.NewCrashableMem()
+		s := openAt(t, fs)
+		s.set(t, "a", "1")
+		must(t, s.Close())
+		s = openAt(t, fs)
+		compact := func() { must(t, s.DB.Compact(t.Context(), []byte("a"), []byte("b"), false)) }
+		if flushed {
+			compact()
+			s.set(t, "a", "2")
+			must(t, s.DB.Flush())
+		}
+		oldest := s.disk.log.Load().name
+		for i := range lossCount {
+			s.set(t, fmt.Sprintf("x%06d", i), lossValue(i))
+		}
+		s.beginLog(t, "")
+		s.set(t, "z", "")
+		compact()
+		killed := copyOf(fs)
+		must(t, s.Close())
+		must(t, openAt(t, copyOf(killed)).Close())
+		for how, damage := range damages {
+			t.Run(fmt.Sprint(flushed, "/", how), func(t *testing.T) {
+				fs := copyOf(killed)
+				damage(t, fs, oldest)
+				lookAt(t, fs)
+			})
+		}
+	}
+}
+
+// TestAnOlderLogWithoutRecordsIsNoDamage: the first write after a flush may not fit into the memtable, and begin another file.
+func TestAnOlderLogWithoutRecordsIsNoDamage(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openAt(t, fs)
+	must(t, s.DB.Flush())
+	s.set(t, slices.Repeat([]string{"z", "1"}, 10000)...)
+	must(t, s.Close())
+	if logs := filesOf(t, fs, ".log"); len(logs) != 2 {
+		t.Fatalf("the logs are %q", logs)
+	}
+	s = openAt(t, fs)
+	s.want(t, "z", "1")
+	must(t, s.Close())
+}
+
 // TestALostMarkerIsMadeAnew as the refusal says: all is there again.
 func TestALostMarkerIsMadeAnew(t *testing.T) {
 	stopped, killed := populated(t)
@@ -263,6 +313,54 @@ func TestACrashAtAnyMomentIsNoDamage(t *testing.T) {
 			must(t, after.Close())
 		}
 		must(t, s.Close())
+	}
+}
+
+// crashingLife starts a store, writes the values from synced on, and stops it. It returns what a crash at any of its writes has left, and
+// how many values were synced by then.
+func crashingLife(t *testing.T, fs *vfs.MemFS, synced int, random *rand.Rand) (left *vfs.MemFS, then int) {
+	t.Helper()
+	var mu sync.Mutex
+	count, writes := random.IntN(4), 0
+	chance := rand.New(rand.NewPCG(random.Uint64(), 1))
+	s, err := Open("data", Options{MemTableBytes: 1 << 20, FS: errorfs.Wrap(lockedReuse{fs, &mu}, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			if writes++; chance.IntN(writes) == 0 {
+				left, then = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * chance.IntN(3), RNG: chance}), synced
+			}
+		}
+		return nil
+	}))})
+	must(t, err)
+	for i := range synced {
+		s.want(t, fmt.Sprintf("x%06d", i), lossValue(i))
+	}
+	for range count {
+		s.set(t, fmt.Sprintf("x%06d", synced), lossValue(synced), "z", strings.Repeat("z", random.IntN(2)*random.IntN(400<<10)))
+		mu.Lock()
+		synced++
+		mu.Unlock()
+		if random.IntN(4) == 0 {
+			must(t, s.DB.Flush())
+		}
+	}
+	must(t, s.Close())
+	return left, then
+}
+
+// TestCrashesThatFollowEachOtherAreNoDamage, also while the store starts or stops.
+func TestCrashesThatFollowEachOtherAreNoDamage(t *testing.T) {
+	seeds := uint64(8)
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
+		fs, synced, random := vfs.NewCrashableMem(), 0, rand.New(rand.NewPCG(seed, 1))
+		for range 20 {
+			fs, synced = crashingLife(t, fs, synced, random)
+		}
 	}
 }
 

@@ -112,11 +112,11 @@ func dropSpareLogs(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, l := range logs {
+	for i, l := range logs {
 		_, path := l.SegmentLocation(0)
 		if uint64(l.Num) < known.log {
 			err = errors.Join(err, fs.Remove(path))
-		} else if f, readErr := readWAL(l); readErr == nil && f == (WALFile{}) && uint64(l.Num) == known.log {
+		} else if f, readErr := readWAL(l); readErr == nil && f == (WALFile{}) && uint64(l.Num) == known.log && i == len(logs)-1 { // see lacksOldestLog
 			err = errors.Join(err, empty(fs, path))
 		}
 	}
