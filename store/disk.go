@@ -39,6 +39,7 @@ type disk struct {
 	values   *values.Log
 	syncTime syncTime
 	log      atomic.Pointer[logFile] // the newest
+	recorded atomic.Uint64           // number of the newest log in which a record was synced
 	needed   neededLogs
 	shares   atomic.Bool // files may be linked: see Store.KeepCopy
 	closing  atomic.Bool // aborts copies in progress: see Store.Checkpoint

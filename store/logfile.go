@@ -24,6 +24,8 @@ const (
 	// they would spare too few syncs to pay for writing everything twice.
 	logAhead = 128 << 10
 	logShort = 32 << 10
+	// logTrailer is the size of what Pebble ends a file with, even one without records.
+	logTrailer = 11
 )
 
 // logFile is the current file of the write-ahead log. It buffers the writes between two syncs, and writes them with direct I/O: the log is
@@ -40,6 +42,7 @@ type logFile struct {
 	vfs.File
 	disk   *disk
 	name   string
+	number uint64 // set before the first write
 	place  openedPath
 	began  time.Time
 	before int64        // bytes that the value log had got by then
@@ -160,6 +163,9 @@ func (f *logFile) flushThen(sync func() error) error {
 	began := f.disk.now()
 	err := sync()
 	f.disk.syncTime.note(f.disk.now().Sub(began))
+	if err == nil && f.end.Load() > logTrailer {
+		f.disk.recorded.Store(f.number)
+	}
 	return err
 }
 

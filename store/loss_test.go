@@ -213,6 +213,42 @@ func TestTheOldestLogIsNotLostInSilence(t *testing.T) {
 	}
 }
 
+// TestALogWithOneWriteIsNotLostInSilence, although that write has begun the file, and the flush of the one before knows of it.
+func TestALogWithOneWriteIsNotLostInSilence(t *testing.T) {
+	whole, written := vfs.NewCrashableMem(), make(chan struct{})
+	s, err := Open("data", Options{MemTableBytes: 64 << 10, FS: errorfs.Wrap(whole, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && path.Ext(op.Path) == ".sst" {
+			<-written
+		}
+		return nil
+	}))})
+	must(t, err)
+	for first := s.disk.log.Load(); s.disk.log.Load() == first; {
+		s.set(t, "z", strings.Repeat("z", 10<<10))
+	}
+	close(written)
+	must(t, s.Close())
+	for how, damage := range damages {
+		fs := copyOf(whole)
+		damage(t, fs, s.disk.log.Load().name)
+		if s, err := Open("data", Options{FS: fs}); err == nil {
+			t.Error(how, "and the directory opens", s.Close())
+		}
+	}
+}
+
+// TestTheMarkNamesNoLogWithoutRecords: a start would take that file for one that was emptied.
+func TestTheMarkNamesNoLogWithoutRecords(t *testing.T) {
+	s := openAt(t, vfs.NewMem())
+	defer s.Close()
+	s.set(t, "a", "1")
+	written := s.disk.log.Load().number
+	must(t, errors.Join(s.DB.Flush(), s.DB.Flush()))
+	if named := s.disk.recorded.Load(); named != written {
+		t.Errorf("the write is in file %d, and the mark would name %d", written, named)
+	}
+}
+
 // TestAnOlderLogWithoutRecordsIsNoDamage: the first write after a flush may not fit into the memtable, and begin another file.
 func TestAnOlderLogWithoutRecordsIsNoDamage(t *testing.T) {
 	fs := vfs.NewMem()

@@ -92,7 +92,7 @@ func TestAnOlderLogThatIsClearedAway(t *testing.T) {
 // beginLog fills the memtable, until a new file of the log begins. A small memtable is not flushed then.
 func (s *Store) beginLog(t *testing.T, value string) {
 	t.Helper()
-	for file := s.newest.Load(); s.newest.Load() == file; {
+	for first := s.disk.log.Load(); s.disk.log.Load() == first; {
 		s.set(t, slices.Repeat([]string{"z", value}, 500)...)
 	}
 }

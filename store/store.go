@@ -70,7 +70,6 @@ type Store struct {
 	readOnly  bool
 	skipped   []error // see Skipped
 	synced    *syncedMark
-	newest    atomic.Uint64 // file of the write-ahead log
 	format    atomic.Uint32 // see Format
 	lives     lives
 	commits   atomic.Uint64 // number of synced commits
@@ -95,7 +94,7 @@ type Store struct {
 // commit is a batch that was applied and waits for its sync.
 type commit struct {
 	batch *Batch // nil: see AfterCommits
-	point syncPoint
+	end   uint64 // the sequence number after it
 	done  func()
 }
 
@@ -240,8 +239,9 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 // noteLog records that Pebble has begun a file of the write-ahead log.
 func (s *Store) noteLog(info pebble.WALCreateInfo) {
 	if info.Err == nil {
-		s.newest.Store(uint64(info.FileNum))
-		s.disk.needed.add(s.disk.log.Load())
+		log := s.disk.log.Load()
+		log.number = uint64(info.FileNum)
+		s.disk.needed.add(log)
 	}
 }
 
@@ -282,16 +282,16 @@ func (s *Store) Commit(b *Batch, done func()) {
 		return // the process is ending: done is never called
 	}
 	s.commits.Add(1)
-	if point, ok := s.apply(b, true); ok {
-		s.pending <- commit{batch: b, point: point, done: done}
+	if end, ok := s.apply(b, true); ok {
+		s.pending <- commit{batch: b, end: end, done: done}
 	}
 }
 
-// apply makes a batch visible, and starts to write it. If it has long entries, the caller holds s.mu.
-func (s *Store) apply(b *Batch, synced bool) (point syncPoint, ok bool) {
+// apply makes a batch visible, starts to write it, and returns the sequence number after it. If it has long entries, the caller holds s.mu.
+func (s *Store) apply(b *Batch, synced bool) (end uint64, ok bool) {
 	s.placeValues(b)
 	s.reclaimer.noteBatch(b.writes)
-	file, written := s.newest.Load(), b.writes.Repr()
+	written := b.writes.Repr()
 	var err error
 	if synced {
 		err = s.DB.ApplyNoSyncWait(b.writes, pebble.Sync)
@@ -300,7 +300,7 @@ func (s *Store) apply(b *Batch, synced bool) (point syncPoint, ok bool) {
 	}
 	if err != nil {
 		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
-		return point, false
+		return 0, false
 	}
 	if len(b.long) > 0 {
 		s.valueFiles.seal(s.values.Unsealed())
@@ -310,7 +310,7 @@ func (s *Store) apply(b *Batch, synced bool) (point syncPoint, ok bool) {
 		signal(s.sweeper.requests)
 	}
 	b.long, b.removed = nil, nil
-	return syncPoint{end: endOf(written), file: file}, true
+	return endOf(written), true
 }
 
 // CommitAndWait is Commit, and returns when the batch is on the disk.
@@ -355,7 +355,7 @@ func (s *Store) sync() {
 			err = s.flushIfLogLost()
 		}
 		if err == nil {
-			err = s.synced.note(c.point)
+			err = s.synced.note(syncPoint{end: c.end, file: s.disk.recorded.Load()})
 		}
 		if err != nil {
 			failed = true

@@ -21,8 +21,8 @@ import (
 // whose last records are corrupted looks the same. The mark distinguishes the two. It is written after each sync and before the callbacks,
 // without a sync of its own: it survives the process, and after a power failure it may be older than the log, never newer.
 //
-// On disk: the sequence number after the last synced write, 8 bytes; the number of the newest log file just before that write was added, 8
-// bytes; the checksum of these, 4 bytes.
+// On disk: the sequence number after the last synced write, 8 bytes; the number of a log file that has a synced record, 8 bytes; the
+// checksum of these, 4 bytes.
 type syncedMark struct {
 	file vfs.File
 	data [syncedSize]byte
@@ -33,8 +33,8 @@ const (
 	syncedSum  = 16 // where the checksum begins
 )
 
-// syncPoint is the content of the mark: the sequence number after a write, and the log file that holds the write, or an earlier one. end is
-// 0 if the mark is empty.
+// syncPoint is the content of the mark: the sequence number after a write, and the log file that holds the write, or a later one. Other
+// versions may name an earlier file. end is 0 if the mark is empty.
 type syncPoint struct{ end, file uint64 }
 
 var syncedSums = crc32.MakeTable(crc32.Castagnoli)
