@@ -144,10 +144,14 @@ func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (v
 	return d.forWriting(to, category, f, err)
 }
 
-// Remove implements vfs.FS.
+// Remove implements vfs.FS. Pebble would leave a file that it cannot remove without a word.
 func (d *disk) Remove(name string) error {
 	d.needed.flushed(name)
-	return d.FS.Remove(name)
+	err := d.FS.Remove(name)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		d.retries.say("%v: the file is no longer needed, and takes up space until the next start", err)
+	}
+	return err
 }
 
 // Rename implements vfs.FS.

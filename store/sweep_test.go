@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -299,6 +301,33 @@ func TestAClosedStoreLeavesNoDeadFiles(t *testing.T) {
 	before := valueBytes(t, fs)
 	if must(t, s.Close()); before != 24*4<<10 || valueBytes(t, fs) != 4*4<<10 {
 		t.Errorf("%d bytes, then %d", before, valueBytes(t, fs))
+	}
+}
+
+// TestAFileThatCannotBeRemovedIsNamed, and keeps no other on the disk.
+func TestAFileThatCannotBeRemovedIsNamed(t *testing.T) {
+	for _, ending := range []string{values.Ending, ".sst"} {
+		fs, said := vfs.NewMem(), make(chan string, 16)
+		var failed atomic.Bool
+		o := smallOptions(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpRemove && strings.HasSuffix(op.Path, ending) && !failed.Swap(true) {
+				return &os.PathError{Op: "remove", Path: op.Path, Err: syscall.EIO}
+			}
+			return nil
+		})))
+		o.Log = func(format string, args ...any) { said <- fmt.Sprintf(format, args...) }
+		s, err := Open("data", o)
+		must(t, err)
+		s.appendEntries(1, 0, 24)
+		must(t, s.DB.Flush())
+		s.removeEntries(1, 0, 24)
+		s.sweeper.urgent.Store(true)
+		_, _, err = s.sweepRound()
+		s.checkMaintenance(err)
+		must(t, errors.Join(s.compact(), s.Close()))
+		if left := filesOf(t, fs, values.Ending); len(left) > 1 || len(said) != 1 || !strings.Contains(<-said, ending) {
+			t.Errorf("%s: it is not said once, or too many files stay: %q", ending, left)
+		}
 	}
 }
 

@@ -1,6 +1,9 @@
 package values
 
-import "slices"
+import (
+	"errors"
+	"slices"
+)
 
 // sparesMax is how many files are kept for reuse. Further ones are removed.
 const sparesMax = 4
@@ -23,11 +26,9 @@ func (l *Log) Purge(keepSpares bool) (again bool, err error) {
 		_ = in.Close() // it was only read
 	}
 	for _, f := range l.beyondSpares(unused, keepSpares) {
-		if err := l.unlink(l.path(f)); err != nil {
-			return again, err
-		}
+		err = errors.Join(err, l.unlink(l.path(f)))
 	}
-	return again, nil
+	return again, err
 }
 
 // takeUnused takes the retired files without users, and their inputs. more reports whether there are others.
