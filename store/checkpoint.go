@@ -13,6 +13,9 @@ import (
 // errClosing aborts a copy when the store closes.
 var errClosing = errors.New("the data directory is being closed")
 
+// errLogDamaged is returned for a copy whose write-ahead log lacks something that was confirmed.
+var errLogDamaged = fmt.Errorf("%w: the write-ahead log (*.log) cannot be read as it was written", ErrDamaged)
+
 // Checkpoint makes a consistent copy of the directory in dir, which must not exist. The copy holds everything committed before the call,
 // and shares no files with the original. The files named in further are copied too, if they exist. Close aborts it.
 //
@@ -52,6 +55,12 @@ func (s *Store) checkpoint(dir string, further []string) error {
 	}
 	made := fs.PathJoin(partial, "data")
 	err := s.copyTo(made, further)
+	if errors.Is(err, errLogDamaged) && !s.readOnly && s.mayCompact(s.disk.free()) {
+		s.say("%v. Its messages are written again from memory; check the disk", err)
+		if err = errors.Join(s.DB.Flush(), fs.RemoveAll(made)); err == nil {
+			err = s.copyTo(made, further)
+		}
+	}
 	if err == nil {
 		err = fs.Rename(made, dir)
 	}
@@ -67,6 +76,7 @@ func (s *Store) copyTo(dir string, further []string) error {
 		return err
 	}
 	var err error
+	promised := syncPoint{end: s.confirmed.Load(), file: s.disk.recorded.Load()}
 	unpin := s.pinValues(func() { err = s.DB.Checkpoint(dir, pebble.WithFlushedWAL()) })
 	if err == nil {
 		err = s.values.CopyTo(dir, s.disk.shares.Load())
@@ -80,14 +90,15 @@ func (s *Store) copyTo(dir string, further []string) error {
 			return err
 		}
 	}
-	if err := markCopy(fs, dir); err != nil {
+	if err := markCopy(fs, dir, promised); err != nil {
 		return err
 	}
 	return syncDirIn(fs, dir)
 }
 
 // markCopy writes the synced mark of a new copy: the end of its log. Without it, a log that is cut off later would pass for a crash.
-func markCopy(fs vfs.FS, dir string) error {
+// It returns errLogDamaged if the log does not reach what was promised.
+func markCopy(fs vfs.FS, dir string, promised syncPoint) error {
 	known, err := readManifest(fs, dir)
 	if err != nil {
 		return err
@@ -95,6 +106,9 @@ func markCopy(fs vfs.FS, dir string) error {
 	files, err := readWALsFrom(fs, dir, known.log)
 	if err != nil {
 		return err
+	}
+	if checkMiddle(files) != nil || checkEnd(fs, dir, known, promised, files) != nil {
+		return errLogDamaged
 	}
 	var end syncPoint
 	for i := range files {

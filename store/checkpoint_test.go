@@ -105,6 +105,27 @@ func TestACheckpointThatLosesItsEndIsRefused(t *testing.T) {
 	}
 }
 
+// TestACheckpointOfADamagedLogIsWhole, wherever the damage is: the writes are still in memory.
+func TestACheckpointOfADamagedLogIsWhole(t *testing.T) {
+	value := strings.Repeat("v", 20<<10)
+	for _, at := range []int64{100, 50 << 10, 70 << 10} { // only later blocks tell damage from a torn write
+		fs := vfs.NewMem()
+		s := openAt(t, fs)
+		for _, key := range []string{"x1", "x2", "x3", "x4"} {
+			s.set(t, key, value)
+		}
+		flip(t, fs, s.disk.log.Load().name, at, 1)
+		must(t, errors.Join(s.Checkpoint("copy"), s.Close()))
+		c, err := Open("copy", Options{FS: fs})
+		if err != nil {
+			t.Errorf("at %d: %v", at, err)
+			continue
+		}
+		c.want(t, "x1", value, "x2", value, "x3", value, "x4", value)
+		must(t, c.Close())
+	}
+}
+
 // unwritable is a file system that was mounted read-only.
 type unwritable struct{ vfs.FS }
 

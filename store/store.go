@@ -73,6 +73,7 @@ type Store struct {
 	format    atomic.Uint32 // see Format
 	lives     lives
 	commits   atomic.Uint64 // number of synced commits
+	confirmed atomic.Uint64 // sequence number after the last of them
 	stall     stallWatch
 	reclaimer *reclaimer
 	pacer     *pacer
@@ -362,6 +363,7 @@ func (s *Store) sync() {
 			s.failure.happened(fmt.Errorf("syncing the data directory failed: %w", err))
 			continue
 		}
+		s.confirmed.Store(c.end)
 		c.batch.Close()
 		s.stall.end()
 		if c.done != nil {
