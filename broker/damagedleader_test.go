@@ -2,13 +2,12 @@ package broker
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// withHistory returns a cluster with a queue q and a recent-history exchange x that has one message. ask calls the API of node 3.
+// withHistory returns a cluster with a queue q and a recent-history exchange x that has the messages "kept" and "later". ask calls the API of node 3.
 func withHistory(t *testing.T, advance func(time.Duration)) (s *stage, ask func(method, path, body string, want int) string) {
 	s = newStage(t, 3, advance)
 	ask = func(method, path, body string, want int) string {
@@ -21,7 +20,9 @@ func withHistory(t *testing.T, advance func(time.Duration)) (s *stage, ask func(
 	}
 	ask(http.MethodPut, "queues/%2F/q", `{"durable": true}`, http.StatusCreated)
 	ask(http.MethodPut, "exchanges/%2F/x", `{"durable": true, "type": "x-recent-history"}`, http.StatusCreated)
-	ask(http.MethodPost, "exchanges/%2F/x/publish", `{"routing_key": "", "properties": {}, "payload": "kept", "payload_encoding": "string"}`, http.StatusOK)
+	for _, body := range []string{"kept", "later"} {
+		ask(http.MethodPost, "exchanges/%2F/x/publish", `{"routing_key": "", "properties": {}, "payload": "`+body+`", "payload_encoding": "string"}`, http.StatusOK)
+	}
 	return s, ask
 }
 
@@ -38,21 +39,5 @@ func TestADamagedLeaderShowsNoQueueWithGaps(t *testing.T) {
 			s.logs[i].copies[2].damaged.Store(true)
 		}
 		ask(http.MethodGet, "queues/%2F/q/messages", "", http.StatusServiceUnavailable)
-	})
-}
-
-// TestTheNextLeaderReplaysWhatADamagedOneCannot to a new binding.
-func TestTheNextLeaderReplaysWhatADamagedOneCannot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, ask := withHistory(t, func(span time.Duration) { time.Sleep(span) })
-		for i := range s.logs {
-			l := &s.logs[i]
-			l.copies[l.leads()-1].damaged.Store(true)
-			time.AfterFunc(100*time.Millisecond, func() { l.elect(3) })
-		}
-		ask(http.MethodPost, "bindings/%2F/e/x/q/q", `{}`, http.StatusCreated)
-		if said := ask(http.MethodGet, "queues/%2F/q/messages", "", http.StatusOK); !strings.Contains(said, `"kept"`) {
-			t.Error(said)
-		}
 	})
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"time"
 
@@ -16,13 +17,24 @@ import (
 
 // When a binding is added to a recent-history exchange, the leader of the exchange's memory replays the history to it on seeing the
 // binding. During a leader change no node may do that. So the node that created the binding then asks the leader, which replays unless it
-// already has. It cannot know whether an earlier leader has, so it marks the messages as redelivered. The binding is answered when its queues
-// have the history, so that later messages do not overtake it.
+// already has. It cannot know whether an earlier leader has, so it marks the messages as redelivered, and all leaders number them alike: the
+// queues drop repeats. The binding is answered when its queues have the history, so that later messages do not overtake it.
 
 // replayKey identifies the replay for a binding: the memory of its exchange, and the binding's revision.
 type replayKey struct {
 	memory   uint64
 	revision int64
+}
+
+// bytes returns the key as two 8-byte numbers.
+func (k replayKey) bytes() []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, k.memory), uint64(k.revision))
+}
+
+// producer returns the identity under which the replay's messages are numbered.
+func (k replayKey) producer() uint64 {
+	sum := sha256.Sum256(k.bytes())
+	return binary.LittleEndian.Uint64(sum[:])
 }
 
 const (
@@ -59,8 +71,12 @@ func (b *Broker) replayOnce(of *group.Group, s *queue.Set, x *topology.Exchange,
 	ctx, end := context.WithCancelCause(b.running)
 	g.replayed.Store(key, ctx)
 	time.AfterFunc(replayedTime, func() { g.replayed.Delete(key) })
+	marks := forward.Marks{Flags: flags}
+	if !g.links.Stays(x.Memory.Group) {
+		marks.Producer = key.producer()
+	}
 	d, leave := b.newDepositor(0, end)
-	forward.Replay(g.env, of, s, x, e, flags, d.door)
+	forward.Replay(g.env, of, s, x, e, marks, d.door)
 	context.AfterFunc(ctx, leave)
 	behindAll(d.door, d.door.Visited(), func() { end(nil) })
 }
@@ -88,18 +104,17 @@ func behindAll(door *dispatch.Door, groups []uint64, do func()) {
 
 // awaitReplay is topology.Options.AwaitReplay.
 func (b *Broker) awaitReplay(ctx context.Context, memory *topology.Queue, revision int64) {
-	answer := make(chan error, 1)
+	key, answer := replayKey{memory.ID, revision}, make(chan error, 1)
 	switch opened := b.groups.at(memory.Group); {
 	case b.groups.links.Stays(memory.Group): // no other node would replay, so it has begun by then
-		wait := func(*queue.Set) { b.afterReplay(replayKey{memory.ID, revision}, func() { answer <- nil }) }
+		wait := func(*queue.Set) { b.afterReplay(key, func() { answer <- nil }) }
 		if opened == nil || opened.Do(wait) != nil {
 			return
 		}
 	case b.config.old(): // the first release does not know this request
 		return
 	default:
-		le := binary.LittleEndian
-		asked := peers.Request{Kind: peers.Replay, Group: memory.Group, Body: le.AppendUint64(le.AppendUint64(nil, memory.ID), uint64(revision))}
+		asked := peers.Request{Kind: peers.Replay, Group: memory.Group, Body: key.bytes()}
 		b.groups.links.AskLeader(asked, func(_ []byte, err error) { answer <- err })
 	}
 	select {
@@ -112,7 +127,7 @@ func (b *Broker) awaitReplay(ctx context.Context, memory *topology.Queue, revisi
 	}
 }
 
-// answerReplay answers awaitReplay, which sends a replayKey as two 8-byte numbers. A leader that has not seen the binding yet is asked again.
+// answerReplay answers awaitReplay, which sends replayKey.bytes. A leader that has not seen the binding yet is asked again.
 // A damaged one may have skipped messages, so it leaves the answer to the next leader.
 func (b *Broker) answerReplay(of *group.Group, asked []byte, done func([]byte, bool)) {
 	if len(asked) != 16 {
