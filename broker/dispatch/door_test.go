@@ -9,7 +9,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/store/oplog"
 	"github.com/warrenmq/warren/store/scratch"
@@ -335,5 +337,44 @@ func TestAnswersRaceWithBursts(t *testing.T) {
 	all.Wait()
 	if d.used != 0 {
 		t.Errorf("%d octets are under way", d.used)
+	}
+}
+
+// pooled is groups of this node, which count what all sessions have in flight.
+type pooled struct {
+	*world
+	flight limits.Pool
+}
+
+func (p *pooled) Handle(group uint64) (Handle, error) {
+	return Unshared{Group: handle{p.world, group}, Flight: &p.flight}, nil
+}
+
+// TestTheEndOfAWaitGivesTheRoomBack, and only once: bytes that stayed counted would slow all other sessions of the group for good.
+func TestTheEndOfAWaitGivesTheRoomBack(t *testing.T) {
+	for name, end := range map[string]func(d *Door){
+		"answered": func(d *Door) { d.Answered(1, 1) },
+		"let go":   func(d *Door) { d.LetGo(1) },
+		"closed":   (*Door).Close,
+		"all":      func(d *Door) { d.Close(); d.Close(); d.Answered(1, 1); d.LetGo(1) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			const room = 1000
+			groups := &pooled{world: newWorld()}
+			groups.flight.Resize(room)
+			d, waits := NewDoor(me, groups), true
+			add(t, d, 1, room)
+			if err := d.Flush(); err != nil {
+				t.Fatal(err)
+			}
+			go func() { d.Wait(); waits = false }()
+			if synctest.Wait(); !waits {
+				t.Errorf("%s: the session does not wait for a full group", name)
+			}
+			end(d)
+			if synctest.Wait(); waits || groups.flight.Left() != room {
+				t.Errorf("%s: the session waits: %v; room: %d", name, waits, groups.flight.Left())
+			}
+		})
 	}
 }
