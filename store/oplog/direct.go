@@ -15,7 +15,7 @@ type Direct struct {
 
 	mu      sync.Mutex
 	waiting []Batch
-	calls   []func()
+	calls   []call
 	closed  bool
 
 	wake chan struct{} // capacity 1: a wake-up is never lost and never queued twice
@@ -24,6 +24,12 @@ type Direct struct {
 	// owner: run
 	kept retained
 	last int64 // time of the last entry
+}
+
+// call is a function that waits for the machine's goroutine.
+type call struct {
+	f     func()
+	after int // how many of the waiting batches precede it
 }
 
 // DirectHost opens Direct logs.
@@ -62,14 +68,14 @@ func (d *Direct) Propose(b Batch) error {
 	return nil
 }
 
-// Do runs f on the machine's goroutine.
+// Do runs f on the machine's goroutine, after the batches that were proposed before and ahead of later ones.
 func (d *Direct) Do(f func()) error {
 	d.mu.Lock()
 	if d.closed {
 		d.mu.Unlock()
 		return ErrClosed
 	}
-	d.calls = append(d.calls, f)
+	d.calls = append(d.calls, call{f, len(d.waiting)})
 	d.mu.Unlock()
 	d.signal()
 	return nil
@@ -120,7 +126,7 @@ func (d *Direct) run() {
 	defer close(d.done)
 	d.machine.Lead(true)
 	var batches []Batch
-	var calls []func()
+	var calls []call
 	var entries []Entry
 	for range d.wake {
 		for {
@@ -135,11 +141,13 @@ func (d *Direct) run() {
 				}
 				break
 			}
-			entries = d.apply(batches, entries[:0])
-			for i, f := range calls {
-				f()
-				calls[i] = nil
+			applied := 0
+			for _, c := range calls {
+				entries, applied = d.apply(batches[applied:c.after], entries[:0]), c.after
+				c.f()
 			}
+			clear(calls)
+			entries = d.apply(batches[applied:], entries[:0])
 		}
 	}
 }

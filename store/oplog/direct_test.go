@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -298,4 +299,29 @@ func ExampleDirectHost() {
 	_ = log.Close()
 	fmt.Println(s.kept)
 	// Output: [{1 5 5}]
+}
+
+// TestCallsAndBatchesKeepTheirOrder: what a call sends again to a consumer must precede the answer to a later cancellation.
+func TestCallsAndBatchesKeepTheirOrder(t *testing.T) {
+	s := openShelf(t, func() int64 { return 0 })
+	var applied []int
+	queued := make(chan error)
+	if err := s.log.Do(func() { // so that all wait together
+		var err error
+		for _, batches := range []int{0, 2, 0, 1} {
+			for range batches {
+				err = errors.Join(err, s.log.Propose(Batch{Data: noise(1)}))
+			}
+			err = errors.Join(err, s.log.Do(func() { applied = append(applied, len(s.from)) }))
+		}
+		queued <- errors.Join(err, s.log.Propose(Batch{Data: noise(1)}))
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(<-queued, s.log.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(applied, []int{0, 2, 2, 3}) || len(s.from) != 4 {
+		t.Errorf("the calls came after %v of %d batches", applied, len(s.from))
+	}
 }
