@@ -89,6 +89,7 @@ type Group struct {
 	effects             []queue.Effect // memory for those of a round
 	outgo               outgoing
 	backlog             backlog
+	counts              answerCounts
 	timer               atomic.Pointer[time.Timer]
 	mayHaveParked       atomic.Bool                // messages may be parked for queues that the metadata do not have
 	ended               []*removal                 // of the queues that have ended since the last answer
@@ -246,6 +247,7 @@ func (g *Group) handle(effects []queue.Effect) {
 	g.noteFormat()
 	if g.inboxes.gate != nil {
 		g.noteEnds(effects)
+		g.counts.complete(effects)
 	}
 	if g.leading {
 		g.perform(effects, g.applying)
