@@ -159,6 +159,9 @@ linters:
         store-scratch:
           {list-mode: lax, files: ["**/store/scratch/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store/scratch$]}
+        store-meter:
+          {list-mode: lax, files: ["**/store/meter/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/store/meter$]}
         store-values:
           {list-mode: lax, files: ["**/store/values/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store/scratch$, github.com/warrenmq/warren/store/values$]}
@@ -167,7 +170,7 @@ linters:
            allow: [github.com/warrenmq/warren/store/pemfile$]}
         store-oplog:
           {list-mode: lax, files: ["**/store/oplog/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/store/oplog$,
+           allow: [github.com/warrenmq/warren/store/meter$, github.com/warrenmq/warren/store/oplog$,
              github.com/warrenmq/warren/store/scratch$]}
         store-meta:
           {list-mode: lax, files: ["**/store/meta/*.go"], deny: *others,
@@ -175,7 +178,7 @@ linters:
         store:
           {list-mode: lax, files: ["**/store/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/keys$,
-             github.com/warrenmq/warren/store/scratch$, github.com/warrenmq/warren/store/values$]}
+             github.com/warrenmq/warren/store/meter$, github.com/warrenmq/warren/store/scratch$, github.com/warrenmq/warren/store/values$]}
         store-entries:
           {list-mode: lax, files: ["**/store/entries/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/entries$, github.com/warrenmq/warren/store/keys$,
@@ -509,7 +512,8 @@ linters:
         broker:
           {list-mode: lax, files: ["**/broker/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker$, github.com/warrenmq/warren/broker/, github.com/warrenmq/warren/cluster/copies$, github.com/warrenmq/warren/protocol$,
-             github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/meter$,
+             github.com/warrenmq/warren/store/oplog$]}
         broker-brokertest:
           {list-mode: lax, files: ["**/broker/brokertest/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker$, github.com/warrenmq/warren/broker/brokertest$, github.com/warrenmq/warren/broker/limits$,

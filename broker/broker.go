@@ -33,6 +33,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/cluster/copies"
 	"github.com/warrenmq/warren/store/meta"
+	"github.com/warrenmq/warren/store/meter"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -46,6 +47,7 @@ type Broker struct {
 	registry         *session.Registry
 	alarms           limits.Alarms
 	rooms            diskRooms
+	inMemory         *meter.Meter // what the logs in memory have taken
 	budgets          limits.Budgets
 	bounds           atomic.Pointer[[2]uint64] // the memory and disk limits
 	running          context.Context           // cancelled when the broker stops
@@ -85,7 +87,7 @@ func Start(ctx context.Context, config Config) (*Broker, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
-	b := &Broker{masterChanged: make(chan struct{}, 1), config: config, registry: session.NewRegistry(config.MaxConnections)}
+	b := &Broker{masterChanged: make(chan struct{}, 1), config: config, inMemory: meter.New(), registry: session.NewRegistry(config.MaxConnections)}
 	b.registry.Node, b.registry.ChannelLimit = config.NodeName, config.Caps.Channels
 	b.closed, b.removals = make(chan struct{}), make(chan struct{}, removalsMax)
 	b.config.Fatal = func(err error) {
@@ -204,10 +206,13 @@ func (b *Broker) watch(memory, disk uint64) {
 	b.rooms.own.Store(anyRoom) // until it is measured
 	monitor := &limits.Monitor{
 		Alarms: &b.alarms, Memory: limits.ResidentMemory, MemoryLimit: memory, Relieve: debug.FreeOSMemory, Spare: limits.Heap, DiskLimit: disk,
-		DiskFree: b.checkDisk, Logger: *c.Logger,
+		MemoryFilling: b.inMemory.Stepped(), DiskFree: b.checkDisk, Logger: *c.Logger,
 	}
 	if log, can := c.Log.(interface{ FreeSpace() }); can {
 		monitor.FreeDisk = log.FreeSpace
+	}
+	if log, can := c.Log.(interface{ Filling() <-chan struct{} }); can {
+		monitor.DiskFilling = log.Filling()
 	}
 	if log, can := c.Log.(interface{ FreeMemory() }); can {
 		monitor.FreeMemory = log.FreeMemory
@@ -282,7 +287,7 @@ func (b *Broker) startGroups() error {
 		b.groups.env.MayRoute = c.Cluster.Picture.Holds
 	}
 	b.groups.workers = jobs.New(&jobs.Env{Catalog: b.editor.Catalog, Clock: c.Clock, Keys: b.keys, Rates: &b.registry.Rates, MayRoute: b.groups.env.MayRoute, Logger: c.area("queue")})
-	direct := oplog.DirectHost{Clock: c.Clock}
+	direct := oplog.DirectHost{Clock: c.Clock, Taken: b.inMemory}
 	durable := cmp.Or[oplog.Host](c.Log, direct)
 	var delivered func()
 	if c.Delivered != nil {

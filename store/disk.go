@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/warrenmq/warren/store/meter"
 	"github.com/warrenmq/warren/store/values"
 )
 
@@ -46,11 +47,17 @@ type disk struct {
 }
 
 // written counts what went to the disk.
-type written struct{ syncs, bytes atomic.Int64 }
+type written struct {
+	syncs atomic.Int64
+	bytes *meter.Meter
+}
+
+// Filling returns a channel that is signalled whenever a few more megabytes have been written. It is for one receiver.
+func (s *Store) Filling() <-chan struct{} { return s.disk.written.bytes.Stepped() }
 
 // Written returns the number of file and directory syncs since the start, and the bytes written to files.
 func (s *Store) Written() (syncs, bytes int64) {
-	return s.disk.written.syncs.Load(), s.disk.written.bytes.Load()
+	return s.disk.written.syncs.Load(), s.disk.written.bytes.Bytes()
 }
 
 // markerPrefix is what Pebble's marker files begin with.
@@ -194,13 +201,13 @@ func (f *diskFile) failOn(what string, err error) error {
 
 func (f *diskFile) Write(p []byte) (int, error) {
 	n, err := f.File.Write(p)
-	f.disk.written.bytes.Add(int64(n))
+	f.disk.written.bytes.Add(n)
 	return n, f.failOn("writing to", err)
 }
 
 func (f *diskFile) WriteAt(p []byte, at int64) (int, error) {
 	n, err := f.File.WriteAt(p, at)
-	f.disk.written.bytes.Add(int64(n))
+	f.disk.written.bytes.Add(n)
 	return n, f.failOn("writing to", err)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/keys"
+	"github.com/warrenmq/warren/store/meter"
 )
 
 func must(t *testing.T, err error) {
@@ -383,6 +384,18 @@ func TestAfterCommitsComesBehindThem(t *testing.T) {
 	order += <-said
 	if after, _ := s.Written(); order != "abc" || after != before+1 {
 		t.Errorf("called in the order %q, with %d syncs", order, after-before)
+	}
+	must(t, s.Close())
+}
+
+// TestFillingIsSignalledByWhatIsWritten, and not by every write.
+func TestFillingIsSignalledByWhatIsWritten(t *testing.T) {
+	s := openAt(t, vfs.NewMem())
+	if s.set(t, "a", "1"); len(s.Filling()) > 0 {
+		t.Error("a few bytes are signalled")
+	}
+	if s.set(t, "a", strings.Repeat("v", meter.Step)); len(s.Filling()) == 0 {
+		t.Error("megabytes are not signalled")
 	}
 	must(t, s.Close())
 }

@@ -25,7 +25,10 @@ type Monitor struct {
 	DiskLimit uint64
 	// FreeDisk reclaims unused disk space. It is called at each check while the alarm is raised, and now and then while it is near. May be nil.
 	FreeDisk func()
-	Logger   zerolog.Logger
+	// MemoryFilling and DiskFilling are signalled whenever the broker has put a few more megabytes there. It is then checked at once, so that
+	// no rate outruns the alarm. They may be nil.
+	MemoryFilling, DiskFilling <-chan struct{}
+	Logger                     zerolog.Logger
 
 	unknown  [kinds]bool   // the last measurement failed
 	relieved int           // checks since Relieve
@@ -37,7 +40,7 @@ type Monitor struct {
 // interval is how often a Monitor checks: often enough for publishing to resume seconds after space is freed.
 const interval = time.Second
 
-// A fast disk can fill up within one interval. So it is checked again before writes at diskSpeed could reach the alarm, but no sooner than after pollMin.
+// Another program can fill the disk within one interval. So it is checked again before writes at diskSpeed could reach the alarm, but no sooner than after pollMin.
 const (
 	diskSpeed = 512 << 20 // bytes per interval
 	pollMin   = 50 * time.Millisecond
@@ -53,10 +56,18 @@ func (m *Monitor) Run(ctx context.Context) {
 	for {
 		select {
 		case <-timer.C:
+			timer.Reset(m.poll())
+		case <-m.MemoryFilling:
+			if !m.Alarms.Raised(Memory) {
+				m.checkMemory()
+			}
+		case <-m.DiskFilling:
+			if !m.Alarms.Raised(Disk) {
+				m.checkDisk()
+			}
 		case <-ctx.Done():
 			return
 		}
-		timer.Reset(m.poll())
 	}
 }
 
@@ -77,19 +88,24 @@ func (m *Monitor) poll() time.Duration {
 
 // Check checks memory and disk once.
 func (m *Monitor) Check() {
-	if m.MemoryLimit > 0 && m.Memory != nil {
-		used, err := m.Memory()
-		if err == nil && used > m.MemoryLimit && m.reliefSuffices(used) && m.relieve() {
-			used, err = m.Memory()
-		}
-		m.setAlarm(Memory, err, used > m.MemoryLimit, used, m.MemoryLimit)
-		if m.FreeMemory != nil && used > m.MemoryLimit {
-			m.FreeMemory()
-		}
-	}
+	m.checkMemory()
 	m.checkDisk()
 	if m.FreeDisk != nil && m.freeDiskDue() {
 		m.FreeDisk()
+	}
+}
+
+func (m *Monitor) checkMemory() {
+	if m.MemoryLimit == 0 || m.Memory == nil {
+		return
+	}
+	used, err := m.Memory()
+	if err == nil && used > m.MemoryLimit && m.reliefSuffices(used) && m.relieve() {
+		used, err = m.Memory()
+	}
+	m.setAlarm(Memory, err, used > m.MemoryLimit, used, m.MemoryLimit)
+	if m.FreeMemory != nil && used > m.MemoryLimit {
+		m.FreeMemory()
 	}
 }
 

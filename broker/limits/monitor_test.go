@@ -3,7 +3,9 @@ package limits
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -78,6 +80,27 @@ func TestAFastDiskIsLookedAtInTime(t *testing.T) {
 			t.Errorf("under the alarm the next look is after %v", next)
 		}
 	}
+}
+
+// TestNoRateOutrunsAnAlarm: here memory and disk are filled in no time at all.
+func TestNoRateOutrunsAnAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var taken atomic.Uint64
+		filling := [kinds]chan struct{}{make(chan struct{}), make(chan struct{})}
+		m := &Monitor{
+			Alarms: &Alarms{}, Logger: zerolog.Nop(), MemoryLimit: 1 << 30, DiskLimit: 1 << 30, MemoryFilling: filling[Memory], DiskFilling: filling[Disk],
+			Memory: func() (uint64, error) { return taken.Load(), nil }, DiskFree: func() (uint64, error) { return 10<<30 - taken.Load(), nil },
+		}
+		go m.Run(t.Context())
+		synctest.Wait()
+		taken.Store(10 << 30)
+		for _, k := range []Kind{Memory, Disk} {
+			filling[k] <- struct{}{}
+			if synctest.Wait(); !m.Alarms.Raised(k) {
+				t.Errorf("the %v alarm waits for the clock", k)
+			}
+		}
+	})
 }
 
 // TestMemoryIsWatchedWhileTheDiskFillsUp, which a small disk does all the time.

@@ -117,6 +117,9 @@ func (h *Host) FreeSpace() {
 	h.Store.FreeSpace()
 }
 
+// Filling is store.Store.Filling.
+func (h *Host) Filling() <-chan struct{} { return h.Store.Filling() }
+
 // FreeMemory makes all groups drop the entries that exceed their bounds. A group keeps its newest entry, however large, until the next one,
 // which may never come while publishers are blocked. Call it repeatedly while memory is short. It does not block.
 func (h *Host) FreeMemory() {

@@ -50,6 +50,34 @@ func TestACrowd(t *testing.T) {
 	}
 }
 
+// TestACrowdDoesNotOutrunTheMemoryAlarm with messages for a queue in memory. They arrive at a gigabyte a second.
+func TestACrowdDoesNotOutrunTheMemoryAlarm(t *testing.T) {
+	if testing.Short() || len(buildFlags) > 0 {
+		t.Skip("for a broker without the race detector, which has its own need for memory")
+	}
+	const watermark = 128 << 20
+	p := run(t, t.TempDir(), "--data-dir", "data", "--vm-memory-high-watermark-absolute", fmt.Sprint(watermark))
+	defer p.kill() // before the connections, which it holds back
+	q, err := p.channel().QueueDeclare("", false, false, true, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 4 {
+		go flood(p.channel(), q.Name, amqp.Publishing{Body: noise(100_000)})
+	}
+	eventually(t, "the alarm is raised", func() bool { return strings.Contains(p.stdout.String(), "alarm raised") })
+	if most := p.peak(); most > 2*watermark {
+		t.Errorf("%d MiB were resident, with an alarm at %d", most>>20, watermark>>20)
+	}
+}
+
+// flood publishes a message again and again, until the connection ends.
+func flood(ch *amqp.Channel, queue string, m amqp.Publishing) {
+	for ch.Publish("", queue, false, false, m) == nil {
+		continue
+	}
+}
+
 func pressed(t *testing.T, load func(t *testing.T, p *process, good *behaving)) {
 	dir := t.TempDir()
 	t.Setenv("WARREN_MAX_MESSAGE_SIZE", "128MiB")

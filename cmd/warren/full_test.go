@@ -115,14 +115,14 @@ func TestTheAlarmComesBeforeTheEnd(t *testing.T) {
 				if _, err := ch.QueueDeclare("q", true, false, false, false, nil); err != nil {
 					t.Fatal(err)
 				}
-				go func() {
-					body := noise(50_000)
-					for ch.Publish("", "q", false, false, amqp.Publishing{Body: body, DeliveryMode: amqp.Persistent}) == nil {
-						continue // until it is held back, and its connection ends
-					}
-				}()
+				go flood(ch, "q", amqp.Publishing{Body: noise(50_000), DeliveryMode: amqp.Persistent})
 			}
-			eventually(t, "the alarm is raised", func() bool { return strings.Contains(p.stdout.String(), "alarm raised") })
+			eventually(t, "the alarm is raised", func() bool {
+				if said := p.stderr.String(); said != "" {
+					t.Fatalf("the broker has ended: %s%s", p.stdout.String(), said)
+				}
+				return strings.Contains(p.stdout.String(), "alarm raised")
+			})
 			ch := p.channel()
 			got, err := ch.Consume("q", "", true, false, false, false, nil)
 			if err != nil {

@@ -5,6 +5,8 @@ import (
 	"runtime/pprof"
 	"strconv"
 	"sync"
+
+	"github.com/warrenmq/warren/store/meter"
 )
 
 // Direct is the log of queues that need not outlive their node. Each batch becomes an entry and is applied immediately. Its bytes stay in
@@ -12,6 +14,7 @@ import (
 type Direct struct {
 	machine Machine
 	clock   func() int64
+	taken   *meter.Meter
 
 	mu      sync.Mutex
 	waiting []Batch
@@ -36,6 +39,8 @@ type call struct {
 type DirectHost struct {
 	// Clock returns milliseconds since the epoch.
 	Clock func() int64
+	// Taken counts the bytes that are proposed. It may be nil.
+	Taken *meter.Meter
 }
 
 // Open starts the log of a group. Its only member is this node, which leads.
@@ -43,6 +48,7 @@ func (h DirectHost) Open(group uint64, _ []uint64, m Machine) (Log, error) {
 	d := &Direct{
 		machine: m,
 		clock:   h.Clock,
+		taken:   h.Taken,
 		wake:    make(chan struct{}, 1),
 		done:    make(chan struct{}),
 		kept:    newRetained(),
@@ -65,6 +71,7 @@ func (d *Direct) Propose(b Batch) error {
 	if first {
 		d.signal()
 	}
+	d.taken.Add(len(b.Data))
 	return nil
 }
 
