@@ -21,7 +21,6 @@ import (
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/cluster/copies"
 	"github.com/warrenmq/warren/store/format"
-	"github.com/warrenmq/warren/store/oplog"
 )
 
 // Cluster connects a broker to the cluster it belongs to. Its functions must not block.
@@ -319,7 +318,6 @@ func (g *groups) endDeadSessions(of *group.Group) {
 		}
 		_, here := (*alive)[g.node]
 		ends := ownerOf(of.ID) != 0 && !here // the other nodes consider this node dead, and its transient groups with it
-		var b queue.Batch
 		oldest := s.Oldest()
 		for _, node := range slices.Sorted(maps.Keys(oldest)) {
 			first, lives := (*alive)[node]
@@ -327,16 +325,10 @@ func (g *groups) endDeadSessions(of *group.Group) {
 			switch {
 			case node == g.node:
 			case !lives || ends:
-				b.Add(&queue.Down{Node: node, Last: queue.Everything, Lost: true, Outlived: outlived})
+				g.links.End(of.ID, &queue.Down{Node: node, Last: queue.Everything, Lost: true, Outlived: outlived})
 			case oldest[node] < first:
-				b.Add(&queue.Down{Node: node, Last: first - 1, Lost: true, Outlived: outlived})
+				g.links.End(of.ID, &queue.Down{Node: node, Last: first - 1, Lost: true, Outlived: outlived})
 			}
-		}
-		if b.Len() == 0 {
-			return
-		}
-		if err := of.Propose(oplog.Batch{Data: b.Bytes()}); err != nil {
-			g.start.logger.Debug().Err(err).Uint64("group", of.ID).Msg("the sessions of a node that is gone are left to the next leader")
 		}
 	})
 }

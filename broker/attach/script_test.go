@@ -164,6 +164,8 @@ func (s *script) tellServer(w words) {
 		s.server.Took(from, epoch, w.session(), int(w.number("bytes", 0)))
 	case "gone":
 		s.server.Gone(from, epoch, w.session())
+	case "end":
+		s.server.End(&queue.Down{Node: from, Last: w.number("through", queue.Everything), Lost: true})
 	case "down":
 		s.server.NodeDown(from)
 	case "lost":

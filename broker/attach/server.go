@@ -15,6 +15,7 @@ type Server struct {
 	node        uint64
 	leading     bool
 	asked       map[uint64]uint64           // the newest epoch that each node has requested
+	ending      map[uint64]uint64           // by node: the newest such epoch when the end of its sessions was proposed, see End
 	attachments map[uint64]*attachment      // by node
 	forwarders  map[queue.SessionKey]uint64 // the node of each remote forwarder whose key does not contain it
 	barriers    map[uint64]barrier          // waits for newer metadata, by number
@@ -49,7 +50,8 @@ type Proposal struct {
 // NewServer makes a Server without sessions, for a group of this node.
 func NewServer(node uint64) *Server {
 	return &Server{
-		node: node, asked: map[uint64]uint64{}, attachments: map[uint64]*attachment{}, forwarders: map[queue.SessionKey]uint64{}, barriers: map[uint64]barrier{},
+		node: node, asked: map[uint64]uint64{}, ending: map[uint64]uint64{}, attachments: map[uint64]*attachment{},
+		forwarders: map[queue.SessionKey]uint64{}, barriers: map[uint64]barrier{},
 	}
 }
 
@@ -75,6 +77,7 @@ func (s *Server) Leads(leading bool) {
 		s.refuse(node, s.asked[node])
 	}
 	clear(s.asked)
+	clear(s.ending)
 }
 
 func (s *Server) refuse(node, epoch uint64) {
@@ -137,6 +140,9 @@ func (s *Server) Propose(from uint64, p Proposal, revision int64) {
 
 // propose submits a batch to the group.
 func (s *Server) propose(from uint64, a *attachment, p Proposal) {
+	if p.Epoch <= s.ending[from] {
+		return
+	}
 	key := queue.SessionKey{Node: p.Batch.From.Node, Session: p.Batch.From.Session}
 	if key.Node == queue.Forwarders { // its batches have no order, and nothing is delivered to it
 		if group.HomeOf(key) == 0 {
@@ -250,9 +256,22 @@ func (s *Server) Gone(from, epoch uint64, key queue.SessionKey) {
 	}
 }
 
+// End submits a Down for sessions of another node. If it covers the node's current life, further batches are discarded until the node has
+// attached again: a first batch that it resubmitted behind the Down would be taken for that of a new session, and be applied twice. Earlier
+// batches are still answered.
+func (s *Server) End(down *queue.Down) {
+	var epoch uint64
+	if down.Last == queue.Everything {
+		epoch = s.asked[down.Node]
+		s.ending[down.Node] = epoch
+	}
+	s.do(Action{Kind: Propose, Node: down.Node, Epoch: epoch, Batch: oplog.Batch{Data: queue.Encode(down)}})
+}
+
 // NodeDown ends the attachment of a node that was presumed dead. If it is alive, it must attach again.
 func (s *Server) NodeDown(node uint64) {
 	delete(s.asked, node)
+	delete(s.ending, node)
 	if a := s.attachments[node]; a != nil {
 		s.drop(node)
 		s.refuse(node, a.epoch)
@@ -262,5 +281,6 @@ func (s *Server) NodeDown(node uint64) {
 // Lost forgets an unreachable node. Deliveries to it are not held back any more.
 func (s *Server) Lost(node uint64) {
 	delete(s.asked, node)
+	delete(s.ending, node)
 	s.drop(node)
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/queue"
-	"github.com/warrenmq/warren/store/oplog"
 )
 
 // pair is the two sessions of a connection: one publishes, the other consumes and ends both.
@@ -99,10 +98,8 @@ func comeAndGo(t *testing.T, random *rand.Rand) {
 
 // bury has the group end all sessions of a node, if it has a leader.
 func (w *world) bury(node uint64) {
-	var b queue.Batch
-	b.Add(&queue.Down{Node: node, Last: queue.Everything, Lost: true})
-	if g := w.groups[w.log.leads()]; g != nil {
-		_ = g.Propose(oplog.Batch{Data: b.Bytes()}) // it may lead no more
+	if l := w.links[w.log.leads()]; l != nil {
+		l.End(1, &queue.Down{Node: node, Last: queue.Everything, Lost: true})
 	}
 }
 

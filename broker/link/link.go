@@ -216,6 +216,13 @@ func (l *Links) resyncNode(node uint64) {
 // Gone implements group.Gate.
 func (l *Links) Gone(key queue.SessionKey) { l.routes(func(c *attach.Client) { c.Ended(key) }) }
 
+// End ends sessions of another node in a group that is led here. If the leadership is lost meanwhile, that is left to the next leader.
+func (l *Links) End(id uint64, down *queue.Down) {
+	if w := l.known(id); w != nil {
+		w.host.step(func(s *attach.Server) { s.End(down) })
+	}
+}
+
 // NodeDown implements group.Gate.
 func (l *Links) NodeDown(id, node uint64) {
 	if w := l.known(id); w != nil {

@@ -206,3 +206,72 @@ func TestAConsumerWhoseStartWasNotHeard(t *testing.T) {
 		}
 	}
 }
+
+// resubmitted waits until a node is attached and the leader has handled the batches that it sent then, or until its request has timed out.
+func (w *world) resubmitted(node, leader uint64) {
+	w.t.Helper()
+	route, arrived := w.links[node].known(1).route, make(chan struct{})
+	epoch := route.status().Epoch
+	w.eventually("an attachment", func() bool { now := route.status(); return now.Ready || now.Epoch != epoch })
+	route.rest()
+	port{w.network, node}.After(leader, func() { close(arrived) })
+	<-arrived
+	w.links[leader].known(1).host.rest()
+}
+
+// TestAFirstBatchIsNotAppliedAgainBehindTheEndOfItsNode: the leader takes a node for dead while that attaches again. The machine forgets the
+// session, and would take its first batch for that of a new one.
+func TestAFirstBatchIsNotAppliedAgainBehindTheEndOfItsNode(t *testing.T) {
+	for _, when := range []string{"while it asks", "once it is attached"} {
+		t.Run(when, func(t *testing.T) {
+			w := newWorld(t)
+			w.ended = func(queue.SessionKey) {}
+			id := w.declare("q")
+			first := w.session(4, 900)
+			first.publish(id, 1, 1)
+			first.until("a confirm", func() bool { return len(first.confirmed) == 1 })
+			w.log.hold(true)
+			s := w.session(4, 100)
+			s.publish(id, 1, 1)
+			w.proposed(s, 1, 1)
+			w.network.cut(1, 4)
+			w.asked(1)
+			if when == "while it asks" {
+				w.bury(4)
+				w.attachAtOnce()
+			} else {
+				w.network.line(1, 4).hold(true)
+				w.attachAtOnce()
+				w.ready(1, id) // the leader has answered
+				w.bury(4)
+				w.network.line(1, 4).hold(false)
+			}
+			w.resubmitted(4, 1)
+			w.log.hold(false)
+			s.until("an outcome", func() bool { return len(s.confirmed) == 1 || s.forgotten })
+			if n := w.ready(1, id); n != 2 {
+				t.Errorf("there are %d messages, and 2 were published", n)
+			}
+		})
+	}
+}
+
+// TestWhatPrecedesTheEndOfANodeIsConfirmed: the node is taken for dead, but still attached.
+func TestWhatPrecedesTheEndOfANodeIsConfirmed(t *testing.T) {
+	w := newWorld(t)
+	w.ended = func(queue.SessionKey) {}
+	id := w.declare("q")
+	s := w.session(4, 100)
+	s.publish(id, 1, 1)
+	s.until("a confirm", func() bool { return len(s.confirmed) == 1 })
+	w.log.hold(true)
+	s.publish(id, 2, 2)
+	w.proposed(s, 2, 1)
+	w.bury(4)
+	w.log.hold(false)
+	confirmed := 0
+	s.until("its end", func() bool { confirmed = len(s.confirmed); return s.forgotten })
+	if confirmed != 2 {
+		t.Errorf("%d messages of 2 are confirmed", confirmed)
+	}
+}
