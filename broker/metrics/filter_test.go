@@ -3,8 +3,24 @@ package metrics
 import (
 	"net/http"
 	"net/url"
+	"strings"
 	"testing"
 )
+
+// parameters returns what a query says, and whether all of its escapes are valid. Only & separates parameters.
+func parameters(query string) (said url.Values, valid bool) {
+	said = url.Values{}
+	for pair := range strings.SplitSeq(query, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		name, badName := url.QueryUnescape(name)
+		value, badValue := url.QueryUnescape(value)
+		if badName != nil || badValue != nil {
+			return nil, false
+		}
+		said.Add(name, value)
+	}
+	return said, true
+}
 
 // FuzzFilter: whatever a request asks for, the filter lets through what its words say, or the request is refused.
 func FuzzFilter(f *testing.F) {
@@ -12,10 +28,18 @@ func FuzzFilter(f *testing.F) {
 	f.Add("queue=(&queue=b", "v", "b")
 	f.Add("vhost=&family=&queue=%00&;=%zz", "", "\x00")
 	f.Add("queue=(%3Fi)a%7B1000%7D", "v", "A")
+	f.Add("vhost=100%", "100%", "q")
+	f.Add("vhost=a;b", "a", "q")
 	f.Fuzz(func(t *testing.T, query, vhost, queue string) {
 		r := &http.Request{URL: &url.URL{RawQuery: query}}
 		filter, err := readFilter(r)
-		said := r.URL.Query()
+		said, valid := parameters(query)
+		if !valid {
+			if err == nil {
+				t.Errorf("%q is accepted", query)
+			}
+			return
+		}
 		if err != nil {
 			if patterns := said["queue"]; len(patterns) == 0 || len(patterns) == 1 && patterns[0] == "" {
 				t.Errorf("%q is refused: %v", query, err)
