@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,18 +13,13 @@ import (
 	"github.com/warrenmq/warren/store/values"
 )
 
-// disk is the file system as Pebble sees it. It adds the behaviour in blobs.go, blobrewrite.go, badblocks.go, retry.go, logfile.go and
-// place.go, and the following.
+// disk is the file system as Pebble sees it. It adds the behaviour in blobs.go, blobrewrite.go, badblocks.go, retry.go, logfile.go,
+// marker.go and place.go, and the following.
 //
 // A failed write or sync ends the process immediately, with an error that names the file. So nothing depends on how Pebble handles such an
 // error: a failed sync may have discarded dirty pages, and a retry would succeed. Writing a backup is the exception: only the backup fails.
 //
 // A backup shares no file with the directory, because a bad sector would damage both.
-//
-// A marker is created last. Pebble names its newest manifest by a marker file, and syncs the directory once both exist. That suffices on
-// file systems that persist directory entries in order of creation. Others may keep the marker through a power failure and lose the
-// manifest, and the directory could not be opened again. So the directory is synced before a marker is created, which happens at a start
-// and when a manifest has grown large.
 type disk struct {
 	vfs.FS
 	dir      string
@@ -60,9 +54,6 @@ func (s *Store) Written() (syncs, bytes int64) {
 	return s.disk.written.syncs.Load(), s.disk.written.bytes.Bytes()
 }
 
-// markerPrefix is what Pebble's marker files begin with.
-const markerPrefix = "marker."
-
 // own reports whether a file is directly in the data directory.
 func (d *disk) own(name string) bool { return d.PathDir(name) == d.PathDir(d.PathJoin(d.dir, "x")) }
 
@@ -86,11 +77,13 @@ func (d *disk) failOn(err error) error {
 
 // Create implements vfs.FS.
 func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if strings.HasPrefix(d.PathBase(name), markerPrefix) {
-		if err := syncDirIn(d, d.PathDir(name)); err != nil {
-			return nil, err
-		}
+	if d.isMarker(name) {
+		return d.createMarker(name, category)
 	}
+	return d.create(name, category)
+}
+
+func (d *disk) create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if !d.own(name) {
 		if d.closing.Load() {
 			return nil, errClosing
@@ -153,6 +146,9 @@ func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (v
 
 // Remove implements vfs.FS. Pebble would leave a file that it cannot remove without a word.
 func (d *disk) Remove(name string) error {
+	if err := d.beforeRemoval(name); err != nil {
+		return err
+	}
 	d.needed.flushed(name)
 	err := d.FS.Remove(name)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -3,7 +3,9 @@ package store
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -67,14 +69,32 @@ func TestNothingIsCalledBackAfterAFailedCommit(t *testing.T) {
 	must(t, s.Close())
 }
 
-// TestAManifestIsOnTheDiskBeforeItsMarker: a power cut may keep the newer of two directory entries.
-func TestAManifestIsOnTheDiskBeforeItsMarker(t *testing.T) {
-	fs, lasts := vfs.NewCrashableMem(), errors.New("no marker was made")
-	s := openAt(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if _, number, marks := strings.Cut(op.Path, ".MANIFEST-"); marks && op.Kind == errorfs.OpCreate {
-			_, lasts = fs.CrashClone(vfs.CrashCloneCfg{}).Stat("data/MANIFEST-" + number)
+// TestNoPowerCutAtAStartLosesAMarkerOrItsManifest: the first start makes both markers, and each later one replaces that of the manifest.
+func TestNoPowerCutAtAStartLosesAMarkerOrItsManifest(t *testing.T) {
+	var mu sync.Mutex
+	var left []*vfs.MemFS
+	disk, random := newUnorderedDisk(vfs.NewCrashableMem()), rand.New(rand.NewPCG(1, 1))
+	fs := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if op.Kind == errorfs.OpFileSync {
+			for range 6 {
+				left = append(left, disk.cut(50, random))
+			}
 		}
 		return nil
-	})))
-	must(t, errors.Join(s.Close(), lasts))
+	}))
+	for life := range 3 {
+		s := openAt(t, fs)
+		s.set(t, fmt.Sprint("x", life), "kept")
+		must(t, s.Close())
+		for _, cut := range left {
+			after := openAt(t, cut)
+			for earlier := range life {
+				after.want(t, fmt.Sprint("x", earlier), "kept")
+			}
+			must(t, after.Close())
+		}
+		left = nil
+	}
 }

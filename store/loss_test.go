@@ -358,13 +358,13 @@ func crashingLife(t *testing.T, fs *vfs.MemFS, synced int, random *rand.Rand) (l
 	t.Helper()
 	var mu sync.Mutex
 	count, writes := random.IntN(4), 0
-	chance := rand.New(rand.NewPCG(random.Uint64(), 1))
-	s, err := Open("data", Options{MemTableBytes: 1 << 20, FS: errorfs.Wrap(lockedReuse{fs, &mu}, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	disk, chance := newUnorderedDisk(fs), rand.New(rand.NewPCG(random.Uint64(), 1))
+	s, err := Open("data", Options{MemTableBytes: 1 << 20, FS: errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
 			if writes++; chance.IntN(writes) == 0 {
-				left, then = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * chance.IntN(3), RNG: chance}), synced
+				left, then = disk.cut(50*chance.IntN(3), chance), synced
 			}
 		}
 		return nil

@@ -125,18 +125,6 @@ func (c crash) withoutItsLog(t *testing.T, all []map[string]string) crash {
 	return crash{fs, all}
 }
 
-// lockedReuse holds a lock while a file is reused. A MemFS may deadlock if it is cloned just then.
-type lockedReuse struct {
-	vfs.FS
-	mu *sync.Mutex
-}
-
-func (fs lockedReuse) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	return fs.FS.ReuseForWrite(from, to, category)
-}
-
 // TestNoCrashLosesALongEntry, at whichever write of a commit, a flush, a removal or a packing it comes.
 func TestNoCrashLosesALongEntry(t *testing.T) {
 	seeds := uint64(12)
@@ -144,16 +132,15 @@ func TestNoCrashLosesALongEntry(t *testing.T) {
 		seeds = 3
 	}
 	for seed := range seeds {
-		disk, chance := vfs.NewCrashableMem(), rand.New(rand.NewPCG(seed, 2))
+		disk, chance := newUnorderedDisk(vfs.NewCrashableMem()), rand.New(rand.NewPCG(seed, 2))
 		h := &history{random: rand.New(rand.NewPCG(seed, 1)), states: []map[string]string{{}}}
 		var crashes []crash
 		var opened atomic.Bool
-		h.Store = openSmall(t, errorfs.Wrap(lockedReuse{disk, &h.mu}, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		h.Store = openSmall(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			if opened.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && chance.IntN(30) == 0 {
-				left := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * chance.IntN(3), RNG: chance})
-				crashes = append(crashes, crash{left, h.states[h.synced:]})
+				crashes = append(crashes, crash{disk.cut(50*chance.IntN(3), chance), h.states[h.synced:]})
 			}
 			return nil
 		})))

@@ -15,7 +15,10 @@ import (
 
 // drive is a file system that can lose power. Its image is stored on a second file system, whose page cache acts as the drive's write
 // cache. So data written with direct I/O is lost too, unless it was synced.
-type drive struct{ cache, fs mount }
+type drive struct {
+	cache, fs mount
+	checked   bool // it has no journal, so fsck runs after a power cut
+}
 
 // mount is a file system in an image.
 type mount struct{ image, dir, options string }
@@ -23,13 +26,19 @@ type mount struct{ image, dir, options string }
 // driveBytes is the size of a drive. Its image takes only what has been written.
 const driveBytes = 8 << 30
 
-// newDrive mounts a new drive at dir. kind is a file system type, optionally with mount options: "ext4,data=writeback".
+// noJournal is the kind of an ext4 without a journal. It may keep any of the directory entries and inodes that were not synced.
+const noJournal = "ext4-nojournal"
+
+// newDrive mounts a new drive at dir. kind is a file system type or noJournal, optionally with mount options: "ext4,data=writeback".
 func newDrive(dir, kind string) (*drive, error) {
 	fs, options, _ := strings.Cut(kind, ",")
-	d := &drive{cache: mount{image: dir + ".img", dir: dir + ".cache"}}
+	d := &drive{cache: mount{image: dir + ".img", dir: dir + ".cache"}, checked: fs == noJournal}
 	d.fs = mount{filepath.Join(d.cache.dir, "image"), dir, options}
 	if err := d.cache.create("ext4", driveBytes+driveBytes/8); err != nil {
 		return nil, err
+	}
+	if d.checked {
+		return d, d.fs.create("ext4", driveBytes, "-O", "^has_journal")
 	}
 	return d, d.fs.create(fs, driveBytes)
 }
@@ -53,16 +62,32 @@ func (d *drive) restore() error {
 	if err := d.cache.mount(); err != nil {
 		return err
 	}
+	if err := d.check(); err != nil {
+		return err
+	}
 	return d.fs.mount()
+}
+
+// check repairs a file system without a journal, as a machine does when it starts.
+func (d *drive) check() error {
+	const repaired = 1 // exit code
+	if !d.checked {
+		return nil
+	}
+	err := system("e2fsck", "-fy", d.fs.image)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == repaired {
+		return nil
+	}
+	return err
 }
 
 func (d *drive) unmount() error { return errors.Join(d.fs.unmount(), d.cache.unmount()) }
 
-func (m mount) create(fs string, bytes int64) error {
+func (m mount) create(fs string, bytes int64, flags ...string) error {
 	if err := errors.Join(os.Mkdir(m.dir, 0o700), os.WriteFile(m.image, nil, 0o600), os.Truncate(m.image, bytes)); err != nil {
 		return err
 	}
-	if err := system("mkfs."+fs, "-q", m.image); err != nil {
+	if err := system("mkfs."+fs, append(flags, "-q", m.image)...); err != nil {
 		return err
 	}
 	return m.mount()

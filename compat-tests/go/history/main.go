@@ -43,7 +43,7 @@ func main() {
 	flag.StringVar(&o.loads, "loads", "", "only these loads. Default: the same")
 	flag.StringVar(&o.keep, "dir", "", "where data and logs go, and stay. Default: a directory that is removed if no rule was broken")
 	flag.BoolVar(&o.light, "light", false, "the same loads, slower and with small bodies: for measuring waits on a machine that the full ones saturate")
-	flag.StringVar(&o.drives, "drives", "", "gives each node a drive that can lose its power: ext4, xfs or btrfs, perhaps with options as in ext4,data=writeback. Needs root")
+	flag.StringVar(&o.drives, "drives", "", "gives each node a drive that can lose its power: ext4, ext4-nojournal, xfs or btrfs, perhaps with options as in ext4,data=writeback. Needs root")
 	flag.Parse()
 	code, err := exitCode(&o)
 	if err != nil {

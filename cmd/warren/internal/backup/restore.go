@@ -114,7 +114,7 @@ func prepare(dir string) (made bool, err error) {
 	if err != nil {
 		return made, err
 	}
-	return made, marker.Close()
+	return made, errors.Join(marker.Sync(), marker.Close(), store.SyncDir(dir)) // before anything that it speaks of
 }
 
 // finish marks the directory as complete. A directory that already existed keeps its owner, even if root fills it.

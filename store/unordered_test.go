@@ -1,0 +1,89 @@
+package store
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// unorderedDisk loses more in a power cut than Pebble's MemFS does, as ext4 without a journal can: a file that was never synced, although
+// its directory was, and a removed one, although a file that was created earlier is lost.
+type unorderedDisk struct {
+	*vfs.MemFS
+
+	mu       sync.Mutex
+	unsynced map[string]bool // files
+	removed  map[string]bool // since their directory was synced
+}
+
+func newUnorderedDisk(fs *vfs.MemFS) *unorderedDisk {
+	return &unorderedDisk{MemFS: fs, unsynced: map[string]bool{}, removed: map[string]bool{}}
+}
+
+// cut returns what a power cut may leave. It keeps about this share of the unsynced data.
+func (d *unorderedDisk) cut(percent int, random *rand.Rand) *vfs.MemFS {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	left := d.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: random})
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(d.unsynced)), slices.Sorted(maps.Keys(d.removed))) {
+		if random.IntN(2) == 0 && left.Remove(name) == nil {
+			_ = syncDirIn(left, left.PathDir(name)) // it has just had that file
+		}
+	}
+	return left
+}
+
+func (d *unorderedDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f, err := d.MemFS.Create(name, category)
+	if err != nil {
+		return nil, err
+	}
+	d.unsynced[name] = true
+	return &unorderedFile{File: f, disk: d, name: name}, nil
+}
+
+func (d *unorderedDisk) OpenDir(name string) (vfs.File, error) {
+	f, err := d.MemFS.OpenDir(name)
+	if err != nil {
+		return nil, err
+	}
+	return &unorderedFile{File: f, disk: d, name: d.PathJoin(name)}, nil
+}
+
+func (d *unorderedDisk) Remove(name string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.removed[name] = true
+	return d.MemFS.Remove(name)
+}
+
+// ReuseForWrite holds the lock because MemFS takes its own twice here, and would deadlock with cut.
+func (d *unorderedDisk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.removed[from] = true
+	return d.MemFS.ReuseForWrite(from, to, category)
+}
+
+// unorderedFile is a file or a directory of an unorderedDisk.
+type unorderedFile struct {
+	vfs.File
+	disk *unorderedDisk
+	name string
+}
+
+func (f *unorderedFile) SyncData() error { return f.Sync() }
+
+func (f *unorderedFile) Sync() error {
+	d := f.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.unsynced, f.name)
+	maps.DeleteFunc(d.removed, func(name string, _ bool) bool { return d.PathDir(name) == f.name })
+	return f.File.Sync()
+}
