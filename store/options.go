@@ -60,7 +60,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock, cache *pebble.Cache) 
 		DisableConsistencyCheck:     o.Salvage,
 		Cache:                       cache,
 		FormatMajorVersion:          formatVersion,
-		MemTableSize:                cmp.Or(o.MemTableBytes, defaultMemTable),
+		MemTableSize:                o.MemTableBytes,
 		MemTableStopWritesThreshold: 4,
 		L0StopWritesThreshold:       math.MaxInt32, // see pace.go
 		WALBytesPerSync:             0,

@@ -108,6 +108,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
 	}
+	o.MemTableBytes = cmp.Or(o.MemTableBytes, defaultMemTable)
 	if o.now == nil {
 		o.now = time.Now
 	}
@@ -149,7 +150,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	s.skipped = append(skipped, s.skipped...)
 	s.cache.adjust(s.DB.Metrics())
-	s.reclaimer = newReclaimer(cmp.Or(o.MemTableBytes, defaultMemTable))
+	s.reclaimer = newReclaimer(o.MemTableBytes)
 	damage := s.openValues()
 	if o.ReadOnly {
 		s.skipped = append(s.skipped, damage...)
@@ -199,10 +200,13 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 		err = d.blobs.findMissing(o.FS, dir, known)
 	}
 	if err == nil {
-		fileBytes := int64(cmp.Or(o.MemTableBytes, defaultMemTable) / 2)
+		fileBytes := int64(o.MemTableBytes / 2)
 		d.values, err = values.Open(values.Options{FS: d, Dir: dir, FileBytes: fileBytes, IdleFiles: o.valueFiles(), Salvage: o.Salvage})
 	}
 	if err == nil && !o.ReadOnly {
+		if err := d.makeRoomToOpen(reserveFor(o.MemTableBytes)); err != nil {
+			o.Log("freeing space for the start: %v", err)
+		}
 		err = markFormat(d, dir)
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 	"github.com/cockroachdb/pebble/v2/wal"
 )
 
@@ -121,6 +122,26 @@ func dropSpareLogs(fs vfs.FS, dir string) error {
 		}
 	}
 	return err
+}
+
+// makeRoomToOpen drops the spare logs that a killed process has left, if the disk has less than its reserve. Pebble would first write the
+// log's records to tables, and fail at every start. The manifest that makes them spare may not be synced yet.
+func (d *disk) makeRoomToOpen(reserve uint64) error {
+	if d.free() >= reserve {
+		return nil
+	}
+	name, err := atomicfs.ReadMarker(d.FS, d.dir, manifestMarker)
+	if err != nil || name == "" {
+		return err
+	}
+	f, err := d.FS.OpenReadWrite(d.PathJoin(d.dir, name), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.Sync(), f.Close(), syncDirIn(d.FS, d.dir)); err != nil {
+		return err
+	}
+	return dropSpareLogs(d.FS, d.dir)
 }
 
 // empty replaces a file by an empty one.
