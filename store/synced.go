@@ -39,11 +39,19 @@ type syncPoint struct{ end, file uint64 }
 
 var syncedSums = crc32.MakeTable(crc32.Castagnoli)
 
-// openSynced opens the mark for writing.
+// openSynced opens the mark for writing. An empty one is synced: after a power failure, the name of a file that never was may lead to the
+// content of a removed one.
 func openSynced(fs vfs.FS, dir string) (*syncedMark, error) {
 	f, err := fs.OpenReadWrite(fs.PathJoin(dir, keys.SyncedFile), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, fmt.Errorf("opening the mark of what is synced: %w", err)
+	}
+	info, err := f.Stat()
+	if err == nil && info.Size() == 0 {
+		err = f.Sync()
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
 	return &syncedMark{file: f}, nil
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -9,13 +10,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// unorderedDisk loses more in a power cut than Pebble's MemFS does, as ext4 without a journal can: a file that was never synced, although
-// its directory was, and a removed one, although a file that was created earlier is lost.
+// unorderedDisk loses more in a power cut than Pebble's MemFS does, as ext4 without a journal can. A file that was never synced, although
+// its directory was, may be gone or have the content of a removed one. A removal may last, although an earlier creation does not.
 type unorderedDisk struct {
 	*vfs.MemFS
 
 	mu       sync.Mutex
-	unsynced map[string]bool // files
+	unsynced map[string]bool // files, and whether their directory was synced
 	removed  map[string]bool // since their directory was synced
 }
 
@@ -29,9 +30,15 @@ func (d *unorderedDisk) cut(percent int, random *rand.Rand) *vfs.MemFS {
 	defer d.mu.Unlock()
 	left := d.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: random})
 	for _, name := range slices.Concat(slices.Sorted(maps.Keys(d.unsynced)), slices.Sorted(maps.Keys(d.removed))) {
-		if random.IntN(2) == 0 && left.Remove(name) == nil {
-			_ = syncDirIn(left, left.PathDir(name)) // it has just had that file
+		if random.IntN(2) == 0 || left.Remove(name) != nil {
+			continue
 		}
+		if d.unsynced[name] && random.IntN(2) == 0 {
+			f, _ := left.Create(name, vfs.WriteCategoryUnspecified) // a MemFS does not fail where it has just had a file
+			_, _ = f.Write(bytes.Repeat([]byte("of a removed file "), 1+random.IntN(4000)))
+			_, _ = f.Sync(), f.Close()
+		}
+		_ = syncDirIn(left, left.PathDir(name))
 	}
 	return left
 }
@@ -43,8 +50,15 @@ func (d *unorderedDisk) Create(name string, category vfs.DiskWriteCategory) (vfs
 	if err != nil {
 		return nil, err
 	}
-	d.unsynced[name] = true
+	d.unsynced[name] = false
 	return &unorderedFile{File: f, disk: d, name: name}, nil
+}
+
+func (d *unorderedDisk) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	if _, err := d.Stat(name); err != nil {
+		return d.Create(name, category)
+	}
+	return d.MemFS.OpenReadWrite(name, category, opts...)
 }
 
 func (d *unorderedDisk) OpenDir(name string) (vfs.File, error) {
@@ -84,6 +98,9 @@ func (f *unorderedFile) Sync() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.unsynced, f.name)
+	for name, listed := range d.unsynced {
+		d.unsynced[name] = listed || d.PathDir(name) == f.name
+	}
 	maps.DeleteFunc(d.removed, func(name string, _ bool) bool { return d.PathDir(name) == f.name })
 	return f.File.Sync()
 }

@@ -188,3 +188,13 @@ func TestTheControlSocketTakesThePlaceOfNoFile(t *testing.T) {
 		t.Errorf("the file has %q: %v", key, err)
 	}
 }
+
+// TestTheControlSocketTakesBackItsOwnName, which a power cut on ext4 without a journal leaves to a removed file.
+func TestTheControlSocketTakesBackItsOwnName(t *testing.T) {
+	dir := t.TempDir()
+	socket := write(t, dir, "data/control.sock", "[Version]\n")
+	defer run(t, dir, "--data-dir", "data", "--metrics-listen", "").stop()
+	if info, err := os.Lstat(socket); err != nil || info.Mode().Type() != os.ModeSocket {
+		t.Errorf("it is %v: %v", info, err)
+	}
+}

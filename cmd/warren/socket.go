@@ -20,6 +20,7 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/broker/management"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
@@ -88,9 +89,10 @@ func (p *program) openSocket(path string, listen func(string) (net.Listener, err
 	return c, nil
 }
 
-// replaceable reports whether a new socket may take a file's place. Copying may have turned an old one into an empty file.
+// replaceable reports whether a new socket may take a file's place. Copying may have turned an old one into an empty file. A socket
+// cannot be synced, so after a power cut its name may also lead to a file that was removed just before it was made.
 func replaceable(info os.FileInfo) bool {
-	return info.Mode()&(os.ModeDir|os.ModeDevice|os.ModeNamedPipe) == 0 && (!info.Mode().IsRegular() || info.Size() == 0)
+	return info.Mode()&(os.ModeDir|os.ModeDevice|os.ModeNamedPipe) == 0 && (!info.Mode().IsRegular() || info.Size() == 0 || info.Name() == configure.SocketName)
 }
 
 // listenAt creates a socket that only this user can open, replacing a stale one.
