@@ -62,12 +62,9 @@ func (s *Store) checkpoint(dir string, further []string) error {
 		}
 	}
 	if err == nil {
-		err = fs.Rename(made, dir)
+		err = moveDir(fs, made, dir)
 	}
-	if err := errors.Join(err, fs.RemoveAll(partial)); err != nil {
-		return err
-	}
-	return syncDirIn(fs, parent)
+	return errors.Join(err, fs.RemoveAll(partial), syncDirIn(fs, parent))
 }
 
 // copyTo returns when the copy is on the disk.

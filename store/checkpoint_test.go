@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"io"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -37,6 +38,21 @@ func TestHalfACheckpointIsNone(t *testing.T) {
 		c, err := Open("copy", Options{FS: fs})
 		must(t, err)
 		c.want(t, "x1", "in a table", "x2", "in the log")
+		must(t, c.Close())
+	}
+}
+
+// TestAFinishedCheckpointOutlastsAPowerCut on a disk that keeps no order.
+func TestAFinishedCheckpointOutlastsAPowerCut(t *testing.T) {
+	disk, random := newUnorderedDisk(vfs.NewCrashableMem()), rand.New(rand.NewPCG(1, 1))
+	s := openAt(t, disk)
+	defer func() { must(t, s.Close()) }()
+	s.set(t, "x1", "kept")
+	must(t, s.Checkpoint("backups/copy"))
+	for range 20 {
+		c, err := Open("backups/copy", Options{FS: disk.cut(50, random)})
+		must(t, err)
+		c.want(t, "x1", "kept")
 		must(t, c.Close())
 	}
 }

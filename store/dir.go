@@ -29,6 +29,14 @@ func makeDirIn(fs vfs.FS, dir string, mode os.FileMode) error {
 	return nil
 }
 
+// moveDir moves a directory into another one, and returns when all three know. Without a journal, fsck would believe the former parent.
+func moveDir(fs vfs.FS, from, to string) error {
+	if err := fs.Rename(from, to); err != nil {
+		return err
+	}
+	return errors.Join(syncDirIn(fs, fs.PathDir(to)), syncDirIn(fs, to), syncDirIn(fs, fs.PathDir(from)))
+}
+
 // SyncDir returns when the entries of a directory are on the disk.
 func SyncDir(dir string) error { return syncDirIn(vfs.Default, dir) }
 
