@@ -9,8 +9,8 @@ ARGS     ?=
 BENCH    ?= .
 FUZZTIME ?= 20s
 
-GOLANGCI    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
-GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.1.4
+GOLANGCI    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
+GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 
 TOOLS   := $(CURDIR)/.cache/bin
 MODULES := $(dir $(wildcard go.mod compat-tests/*/go.mod))
@@ -266,7 +266,6 @@ $(TOOLS)/govulncheck: Makefile
 bench:
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-# Before Go 1.27 the fuzzer sometimes reports the end of its own time as a failure (go.dev/issue/75804). A count, as in FUZZTIME=1000000x, avoids that.
 # Minimising is kept short: by default one new input may take a minute, in which nothing else is tried.
 ## fuzz: every fuzz target in turn for FUZZTIME; PACKAGES=./protocol for some
 PACKAGES ?= ./...

@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"uuid"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/google/uuid"
 
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/store"
@@ -56,7 +56,7 @@ func (n *Node) identify(ctx context.Context) (id string, err error) {
 		return identity(n.Dir)
 	}
 	pairs, _, err := n.Local.Load(ctx, nil)
-	switch id = uuid.NewString(); {
+	switch id = uuid.New().String(); {
 	case err != nil:
 		return "", err
 	case len(pairs) > 0 && len(n.Grow) > 0: // before its member of etcd is added

@@ -12,8 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
@@ -29,7 +28,7 @@ const HeaderNode = "X-Warren-Node"
 // running, its data directory is used. The caller calls end when everything has been read.
 func stores(ctx context.Context, values *settings.Values) (nodes []backup.Node, end func() error, err error) {
 	client, socket := operatorClient(values)
-	first := nodeClient{ctx: ctx, client: client, backup: uuid.NewString()}
+	first := nodeClient{ctx: ctx, client: client, backup: uuid.New().String()}
 	var names []string
 	err = first.ask(ctx, http.MethodGet, "nodes", nil, &names)
 	if errors.Is(err, errNoAnswer) && ctx.Err() == nil {
