@@ -31,7 +31,7 @@ func TestADepositDuringAnAlarmEndsWithTheBroker(t *testing.T) {
 func TestADepositKeepsToTheOldFormat(t *testing.T) {
 	p := startPayer(t, func(c *broker.Config) { c.Upgrade, c.Encryption.Always = unfinalised{}, false })
 	p.call("guest", "PUT", "/queues/%2F/q", `{"durable":true,"arguments":{"x-max-priority":255}}`)
-	m := records.Message{Head: records.Head{Flags: records.FlagHighest | records.FlagRekeyed | records.FlagDelayOnly, Priority: 255}, Props: []byte{8, 0, 255}}
+	m := records.Message{Flags: records.FlagHighest | records.FlagRekeyed | records.FlagDelayOnly, Priority: 255, Props: []byte{8, 0, 255}}
 	if _, err := p.Deposit(t.Context(), []jsonline.Message{{VHost: "/", Queue: "q", Message: m}}); err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestADepositKeepsToTheOldFormat(t *testing.T) {
 func TestADepositThatMustFailStoresNothing(t *testing.T) {
 	p := startPayer(t)
 	p.call("guest", "PUT", "/queues/%2F/q", `{"durable":true}`)
-	list := []jsonline.Message{{VHost: "/", Queue: "q"}, {VHost: "/", Queue: "q", Message: records.Message{Props: []byte{255, 0, 9}}}}
+	list := []jsonline.Message{{VHost: "/", Queue: "q"}, {VHost: "/", Queue: "q", Props: []byte{255, 0, 9}}}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := p.Deposit(ended, list[:1]); !errors.Is(err, context.Canceled) {

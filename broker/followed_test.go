@@ -36,7 +36,7 @@ func (l watchedLog) Propose(b oplog.Batch) error {
 
 // TestOtherNodesWaitUntilAChangeIsProposed: what they publish by it must not come before it in the log.
 func TestOtherNodesWaitUntilAChangeIsProposed(t *testing.T) {
-	host := &watchedHost{DirectHost: oplog.DirectHost{Clock: func() int64 { return time.Now().UnixMilli() }}}
+	host := &watchedHost{Clock: func() int64 { return time.Now().UnixMilli() }}
 	b := start(t, func(c *broker.Config) { c.Log = host })
 	var admitted atomic.Int64
 	look := func() { admitted.Store(b.Admits()) }

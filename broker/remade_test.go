@@ -13,7 +13,6 @@ import (
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/jsonline"
-	records "github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
@@ -74,7 +73,7 @@ func importNothing(t *testing.T, b *broker.Broker, before, after midway) {
 	remakeVHost(t, b, "/")
 	remakeUser(t, b, "first")
 	var line bytes.Buffer
-	if err := jsonline.NewWriter(&line).Write(&jsonline.Message{VHost: "/", Queue: "q", Message: records.Message{Props: []byte{0, 0}}}); err != nil {
+	if err := jsonline.NewWriter(&line).Write(&jsonline.Message{VHost: "/", Queue: "q", Props: []byte{0, 0}}); err != nil {
 		t.Fatal(err)
 	}
 	r, w := httptest.NewRequest("POST", "/api/messages/import", io.MultiReader(before, &line, after)), httptest.NewRecorder()

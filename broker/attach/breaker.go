@@ -71,7 +71,7 @@ func (c *Client) openBreaker() {
 	c.do(Action{Kind: Report, News: &News{Refuses: true}})
 	for _, s := range c.inOrder() {
 		events := append(s.refuseRequests(c.Group, &b.Refusals), s.answerEnds(c.Group)...)
-		c.tell(s, append(events, group.Event{Effect: queue.Effect{Kind: queue.DontWait, To: s.key}, Group: c.Group}))
+		c.tell(s, append(events, group.Event{Kind: queue.DontWait, To: s.key, Group: c.Group}))
 	}
 }
 
@@ -146,7 +146,7 @@ func (c *Client) endUnknown(key queue.SessionKey, data []byte) (said []group.Eve
 			}
 		}
 		if request := queue.RequestOf(command); request != 0 {
-			said = append(said, group.Event{Effect: queue.Effect{Kind: queue.Answer, To: key, Request: request}, Group: c.Group})
+			said = append(said, group.Event{Kind: queue.Answer, To: key, Request: request, Group: c.Group})
 		}
 	})
 	return said, knows

@@ -168,7 +168,7 @@ func (s *session) answer(id uint64, p *pending, request uint32, outcome queue.Ou
 		return nil
 	}
 	p.requests = slices.Delete(p.requests, at, at+1)
-	return []group.Event{{Effect: queue.Effect{Kind: queue.Answer, To: s.key, Request: request, Outcome: outcome}, Group: id}}
+	return []group.Event{{Kind: queue.Answer, To: s.key, Request: request, Outcome: outcome, Group: id}}
 }
 
 // refuseRequests removes the requests from batches that were never submitted to a leader, and answers them.

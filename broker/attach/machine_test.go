@@ -75,7 +75,7 @@ func (p *pair) propose(data []byte) {
 func messages(first uint64, to ...queue.ID) []byte {
 	var b queue.Batch
 	for i, id := range to {
-		b.Publish(1, first+uint64(i), []queue.ID{id}, &message.Message{Head: message.Head{Priority: message.NoPriority}})
+		b.Publish(1, first+uint64(i), []queue.ID{id}, &message.Message{Priority: message.NoPriority})
 	}
 	return b.Bytes()
 }

@@ -97,7 +97,7 @@ func (s *script) tellClient(w words) (said []group.Event) {
 		batch := oplog.Batch{From: oplog.Origin{Node: 1, Session: w.number("s", 100), Seq: w.number("seq", 1)}, Data: commands(w)}
 		said, err := c.Propose(batch, w.d.HasArg("remembers"))
 		if err != nil {
-			said = append(said, group.Event{Effect: queue.Effect{Request: math.MaxUint32}})
+			said = append(said, group.Event{Request: math.MaxUint32})
 		}
 		return said
 	case "search":
@@ -179,7 +179,7 @@ func (s *script) tellServer(w words) {
 func commands(w words) []byte {
 	var b queue.Batch
 	for _, n := range w.numbers("publish") {
-		b.Publish(1, n, []queue.ID{1}, &message.Message{Head: message.Head{Priority: message.NoPriority}, Body: make([]byte, w.number("size", 1))})
+		b.Publish(1, n, []queue.ID{1}, &message.Message{Priority: message.NoPriority, Body: make([]byte, w.number("size", 1))})
 	}
 	for _, n := range w.numbers("get") {
 		b.Add(&queue.Get{Queue: 1, Consumer: uint32(n), Request: uint32(n)})

@@ -360,14 +360,14 @@ func (s *session) forgotten(id uint64) (events []group.Event) {
 	for i := range s.pending {
 		p := &s.pending[i]
 		for _, request := range p.requests {
-			events = append(events, group.Event{Effect: queue.Effect{Kind: queue.Answer, To: s.key, Request: request, Outcome: queue.Unavailable}, Group: id})
+			events = append(events, group.Event{Kind: queue.Answer, To: s.key, Request: request, Outcome: queue.Unavailable, Group: id})
 		}
 		if !p.applied {
-			events = append(events, group.Event{Effect: queue.Effect{Kind: queue.Applied, To: s.key, Number: p.batch.From.Seq + s.base}, Group: id})
+			events = append(events, group.Event{Kind: queue.Applied, To: s.key, Number: p.batch.From.Seq + s.base, Group: id})
 		}
 	}
 	if !s.leaving {
-		events = append(events, group.Event{Effect: queue.Effect{Kind: queue.Forgotten, To: s.key}, Group: id})
+		events = append(events, group.Event{Kind: queue.Forgotten, To: s.key, Group: id})
 	}
 	s.drop()
 	s.unknown, s.held = true, 0

@@ -168,7 +168,7 @@ type content struct {
 }
 
 func begin(exchange, routingKey []byte) content {
-	return content{Refusal: Refusal{Exchange: string(exchange), RoutingKey: string(routingKey)}, begun: true}
+	return content{Exchange: string(exchange), RoutingKey: string(routingKey), begun: true}
 }
 
 // add consumes a header or body frame, and reports whether the message is complete. It ignores the frames of deliveries, for which no message was begun.

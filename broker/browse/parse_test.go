@@ -61,7 +61,7 @@ func TestWhatMatches(t *testing.T) {
 func TestOnlyNumbersAreOrdered(t *testing.T) {
 	for _, header := range []any{"Nan", "NaN", "inf", "-Infinity", "0x1p2", "word", math.NaN(), float32(math.NaN())} {
 		l := protocol.PropertyList{Present: protocol.FlagHeaders, Headers: protocol.Table{{Key: "h", Value: header}}.Raw()}
-		m := &Message{Message: message.Message{Props: l.Append(nil)}}
+		m := &Message{Props: l.Append(nil)}
 		for _, by := range []string{"<", "<=", ">", ">="} {
 			if match, err := Parse("headers.h " + by + " 5"); err != nil || match.takes(m, nowMs) {
 				t.Errorf("%#v %s 5 matches: %v", header, by, err)

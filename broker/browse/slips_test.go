@@ -5,13 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/protocol"
 )
 
 func withHeader(name string, value any) *Message {
 	l := protocol.PropertyList{Present: protocol.FlagHeaders, Headers: protocol.Table{{Key: name, Value: value}}.Raw()}
-	return &Message{Message: message.Message{Props: l.Append(nil)}}
+	return &Message{Props: l.Append(nil)}
 }
 
 // TestASlipThatMatchesEveryMessageIsRefused, such as an unset variable in a script: conditions are used to delete.

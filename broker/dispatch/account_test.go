@@ -55,7 +55,7 @@ func TestTheFirstGroupCounts(t *testing.T) {
 		}
 		return r
 	}
-	m := &message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("k")}
+	m := &message.Message{Priority: message.NoPriority, RoutingKey: []byte("k")}
 	publish := func(times int, r *routing.Route) {
 		t.Helper()
 		for range times {

@@ -10,7 +10,6 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
@@ -156,7 +155,7 @@ func (p *Publisher) Route(key []byte, more []string, properties protocol.Propert
 			return r, nil
 		}
 	}
-	m := routing.Message{Message: matching.Message{Key: string(key), Properties: properties, Seed: seed}, More: more}
+	m := routing.Message{Key: string(key), Properties: properties, Seed: seed, More: more}
 	if refusal := p.allowKeys(k, &m); refusal != nil {
 		return nil, refusal
 	}

@@ -240,7 +240,7 @@ func TestLongRoutesAreRememberedSparingly(t *testing.T) {
 // TestAGroupConfirmsOnceForAllItsQueues, also for more than 16 bits can count.
 func TestAGroupConfirmsOnceForAllItsQueues(t *testing.T) {
 	h := newHouse(t)
-	m := &message.Message{Head: message.Head{Priority: message.NoPriority}, Body: []byte("b")}
+	m := &message.Message{Priority: message.NoPriority, Body: []byte("b")}
 	var declarations queue.Batch
 	ids := make([]queue.ID, 70_000)
 	for i := range ids {
@@ -282,7 +282,7 @@ func TestNothingThatAClientWaitsForIsAheadOfTheDisk(t *testing.T) {
 	route := &routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: []queue.ID{queue.ID(q.ID)}}}}
 	for _, numbers := range [][]uint64{{1}, {0, 2, 0}, {0}} {
 		for _, number := range numbers {
-			h.must(h.Publish(1, number, route, &message.Message{Head: message.Head{Priority: message.NoPriority}}))
+			h.must(h.Publish(1, number, route, &message.Message{Priority: message.NoPriority}))
 		}
 		h.must(h.Flush())
 	}
@@ -303,7 +303,7 @@ func TestRejectedNumbersAreToldAgain(t *testing.T) {
 	route := &routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: []queue.ID{1}}}}
 	for i, sequence := range []uint64{5, 5, 6} {
 		h.groups.refuses[1] = sequence == 5
-		h.must(h.Publish(1, uint64(i+1), route, &message.Message{Head: message.Head{Flags: message.FlagProducer, Sequence: sequence}}))
+		h.must(h.Publish(1, uint64(i+1), route, &message.Message{Flags: message.FlagProducer, Sequence: sequence}))
 		h.must(h.Flush())
 	}
 	told := false
@@ -320,7 +320,7 @@ func TestRejectedNumbersAreToldAgain(t *testing.T) {
 func BenchmarkPublish(b *testing.B) {
 	h := newHouse(b)
 	h.queue("a")
-	m := &message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("a"), Body: make([]byte, 16)}
+	m := &message.Message{Priority: message.NoPriority, RoutingKey: []byte("a"), Body: make([]byte, 16)}
 	key, properties := []byte("a"), protocol.Properties{}
 	b.ReportAllocs()
 	for i := range b.N {

@@ -306,7 +306,7 @@ func (a *Announcer) publish(one *announcement) {
 		return // the vhost is gone
 	}
 	m := message.Message{
-		Head:     message.Head{Priority: message.NoPriority},
+		Priority: message.NoPriority,
 		Exchange: []byte(one.exchange), RoutingKey: []byte(one.key), Props: one.props, Body: one.body,
 	}
 	if mode, _ := one.props.DeliveryMode(); mode == 2 {

@@ -63,7 +63,7 @@ func (n *narrow) confirm(f *Forwarder, id queue.ID) {
 
 // confirmed takes what a group says of a letter.
 func (f *Forwarder) confirmed(id queue.ID, by, number uint64) {
-	f.answered(&group.Event{Group: by, Effect: queue.Effect{Kind: queue.Confirm, To: f.queues[id].key, Number: number, Count: 1}})
+	f.answered(&group.Event{Group: by, Kind: queue.Confirm, To: f.queues[id].key, Number: number, Count: 1})
 }
 
 // Letters of the tests.
@@ -112,7 +112,7 @@ func outboxesOn(t *testing.T, host oplog.Host, to dispatch.Groups, queues int) (
 	t.Cleanup(func() { must(t, source.Close()) })
 	for n := range uint64(letters) {
 		var b queue.Batch
-		m := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("source"), Body: make([]byte, octets)}
+		m := message.Message{Priority: message.NoPriority, RoutingKey: []byte("source"), Body: make([]byte, octets)}
 		b.Publish(1, n+1, ids, &m)
 		must(t, source.Propose(oplog.Batch{Data: b.Bytes()}))
 	}
@@ -169,7 +169,7 @@ func TestLettersForAGroupWithoutALeader(t *testing.T) {
 	if before == letters {
 		t.Fatal("all letters are sent at once")
 	}
-	f.Post([]group.Event{{Effect: queue.Effect{Kind: queue.DontWait, To: f.queues[id].key}}})
+	f.Post([]group.Event{{Kind: queue.DontWait, To: f.queues[id].key}})
 	for i := range f.events {
 		f.answered(&f.events[i])
 	}

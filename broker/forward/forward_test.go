@@ -31,7 +31,7 @@ func (s *slowTarget) Propose(b oplog.Batch) error {
 	to := queue.SessionKey{Node: b.From.Node, Session: b.From.Session}
 	var confirms []group.Event
 	_ = queue.Publishes(b.Data, func(channel uint16, number uint64, count uint32) { // narrow checks the batch
-		confirms = append(confirms, group.Event{Group: 1, Effect: queue.Effect{Kind: queue.Confirm, To: to, Channel: channel, Number: number, Count: count}})
+		confirms = append(confirms, group.Event{Group: 1, Kind: queue.Confirm, To: to, Channel: channel, Number: number, Count: count})
 	})
 	time.AfterFunc(time.Second, func() { s.inboxes.Post(to, confirms) })
 	return s.narrow.Propose(b)
@@ -41,7 +41,7 @@ func (s *slowTarget) Propose(b oplog.Batch) error {
 func TestOnlyIdleOutboxesAreForgotten(t *testing.T) {
 	for _, closed := range []time.Duration{0, 2500 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			to := &slowTarget{narrow: narrow{share: 4 << 20, limit: math.MaxInt}, opens: time.Now().Add(closed)}
+			to := &slowTarget{share: 4 << 20, limit: math.MaxInt, opens: time.Now().Add(closed)}
 			f, id := outboxOf(t, to)
 			to.inboxes = f.env.Inboxes
 			time.AfterFunc(time.Minute, f.Close)

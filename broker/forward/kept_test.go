@@ -73,8 +73,8 @@ func TestARefusedLetterStays(t *testing.T) {
 	o := f.queues[id]
 	o.flight[1], o.flight[3] = letter{parts: []part{{group: 1}}}, letter{parts: []part{{group: 1}}}
 	o.flight[2] = letter{parts: []part{{group: 1}, {group: 2}}, keep: true}
-	f.answered(&group.Event{Group: 2, Effect: queue.Effect{Kind: queue.Refuse, To: o.key, Number: 2, Count: 1}})
-	f.answered(&group.Event{Group: 1, Effect: queue.Effect{Kind: queue.Confirm, To: o.key, Number: 1, Count: 3}})
+	f.answered(&group.Event{Group: 2, Kind: queue.Refuse, To: o.key, Number: 2, Count: 1})
+	f.answered(&group.Event{Group: 1, Kind: queue.Confirm, To: o.key, Number: 1, Count: 3})
 	if !o.stuck[2] || !slices.Equal(o.done, []span{{1, 1}, {3, 3}}) {
 		t.Errorf("settled: %v; to be retried: %v", o.done, o.stuck)
 	}
@@ -101,7 +101,7 @@ func TestALetterIsRetriedWhereItWasRefused(t *testing.T) {
 	o := f.queues[id]
 	route := &routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: []queue.ID{10}}, {Group: 2, Queues: []queue.ID{20}}}}
 	o.flight[1] = letter{parts: f.partsOf(route, o, 1), keep: true}
-	f.answered(&group.Event{Group: 2, Effect: queue.Effect{Kind: queue.Refuse, To: o.key, Number: 1, Count: 1}})
+	f.answered(&group.Event{Group: 2, Kind: queue.Refuse, To: o.key, Number: 1, Count: 1})
 	f.confirmed(id, 1, 1)
 	if parts := f.partsOf(route, o, 1); len(parts) != 1 || parts[0].group != 2 {
 		t.Errorf("it is sent to %+v", parts)

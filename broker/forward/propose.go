@@ -93,7 +93,7 @@ func (f *Forwarder) propose(o *outbox) {
 // keepAll has the letters of a batch retried that has not reached its group, also those that a queue's refusal would end.
 func (f *Forwarder) keepAll(o *outbox, id uint64, data []byte) {
 	_ = queue.Publishes(data, func(channel uint16, first uint64, count uint32) { // the batch is well-formed
-		f.count(o, &group.Event{Group: id, Effect: queue.Effect{Kind: queue.Refuse, Channel: channel, Number: first, Count: count}}, true)
+		f.count(o, &group.Event{Group: id, Kind: queue.Refuse, Channel: channel, Number: first, Count: count}, true)
 	})
 }
 

@@ -51,10 +51,8 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 		return sent
 	}
 	copied := message.Message{
-		Head: message.Head{
-			Flags: m.Flags&inherited | message.FlagCounts, Priority: m.Priority, Deliveries: l.Deliveries, Acquired: l.Acquired,
-			Dedup: m.Dedup, Filter: m.Filter,
-		},
+		Flags: m.Flags&inherited | message.FlagCounts, Priority: m.Priority, Deliveries: l.Deliveries, Acquired: l.Acquired,
+		Dedup: m.Dedup, Filter: m.Filter,
 		Exchange: []byte(check.Shortened(from.Config.DeadLetterExchange)), RoutingKey: key, Props: props, Body: m.Body, Sealer: m.Sealer,
 	}
 	if l.Flagged {

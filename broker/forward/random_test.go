@@ -16,11 +16,11 @@ func TestALetterIsSentAgainToTheSameRandomQueue(t *testing.T) {
 	f, id := outboxOf(t, &narrow{share: 1 << 20, limit: math.MaxInt})
 	from := &queue.Origin{ID: id, Source: uint64(id), VHost: "/", Name: "source"}
 	from.Config.DeadLetter, from.Config.DeadLetterExchange, from.Config.RelayExchange = true, "x", "x"
-	record := message.Append(nil, &message.Message{Head: message.Head{Priority: message.NoPriority}, Props: []byte{0, 0}})
+	record := message.Append(nil, &message.Message{Priority: message.NoPriority, Props: []byte{0, 0}})
 	targets := func(reason queue.Reason) (byLetter map[uint64]queue.ID, used map[queue.ID]bool) {
 		byLetter, used = map[uint64]queue.ID{}, map[queue.ID]bool{}
 		for number := range uint64(letters) {
-			to := f.publish(from, &fetched{DeadLetter: queue.DeadLetter{Number: number + 1, Reason: reason}, data: record}).parts[0].queues[0]
+			to := f.publish(from, &fetched{Number: number + 1, Reason: reason, data: record}).parts[0].queues[0]
 			byLetter[number], used[to] = to, true
 		}
 		return byLetter, used

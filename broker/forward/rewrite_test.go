@@ -28,7 +28,7 @@ func TestALetterGetsNothingOfItsNeighbour(t *testing.T) {
 	died := protocol.Table{{Key: "x-death", Value: protocol.Array{(&death{queue: "b", reason: queue.ExpiredTTL}).entry("", false)}}}.Raw()
 	copied := protocol.Table{{Key: "CC", Value: protocol.Array{"c"}}}.Raw()
 	r, now := rand.New(rand.NewPCG(1, 2)), int64(0)
-	c, from, l := catalogs[0], origin("a"), &fetched{DeadLetter: queue.DeadLetter{Reason: queue.Rejected}}
+	c, from, l := catalogs[0], origin("a"), &fetched{Reason: queue.Rejected}
 	m := &message.Message{Exchange: []byte("a"), RoutingKey: []byte("a")}
 	var list protocol.PropertyList
 	changes := []func(){

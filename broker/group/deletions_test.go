@@ -152,8 +152,7 @@ func TestAPublishWaitsBrieflyForTheFence(t *testing.T) {
 			if kind == queue.Confirm {
 				u.fence()
 			}
-			time.Sleep(fenceTime)
-			synctest.Wait()
+			synctest.Sleep(fenceTime)
 			u.want(fmt.Sprintf("%v 1 and 0 more", kind))
 		})
 	}

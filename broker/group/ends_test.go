@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
@@ -72,8 +71,7 @@ func TestADeletedQueueTakesNothingMore(t *testing.T) {
 		}
 		w.must(w.editor.DeleteQueue(t.Context(), "/", "q", 0, nil))
 		w.want(fmt.Sprintf("%v 1 and 0 more", queue.Confirm))
-		time.Sleep(deleteTime)
-		synctest.Wait()
+		synctest.Sleep(deleteTime)
 		if _, back := w.known(q); back {
 			t.Error("it is back without metadata")
 		}
@@ -88,8 +86,7 @@ func TestAQueueWhoseDeletionIsLeftHalfDoneServesAgain(t *testing.T) {
 			for range messages {
 				w.publish(1, q.ID, "a")
 			}
-			time.Sleep(deleteTime)
-			synctest.Wait()
+			synctest.Sleep(deleteTime)
 			if c := w.counts(q); c != (queue.Counts{Ready: messages}) {
 				t.Errorf("%d messages were published: %+v", messages, c)
 			}
@@ -127,8 +124,7 @@ func TestANewLeaderLeavesADeletedQueueDeleted(t *testing.T) {
 		if _, back := w.known(q); back {
 			t.Error("it is back, and about to be removed with what it takes")
 		}
-		time.Sleep(deleteTime)
-		synctest.Wait()
+		synctest.Sleep(deleteTime)
 		if c := w.counts(q); c != (queue.Counts{Ready: 1}) {
 			t.Errorf("nobody has removed it: %+v", c)
 		}
@@ -185,8 +181,7 @@ func TestANewLeaderOutwaitsTheRemovalOfARevivedQueue(t *testing.T) {
 		if c := w.counts(q); c != (queue.Counts{Ready: 1, Doomed: true}) {
 			t.Errorf("at first: %+v", c)
 		}
-		time.Sleep(deleteTime)
-		synctest.Wait()
+		synctest.Sleep(deleteTime)
 		if c := w.counts(q); c != (queue.Counts{Ready: 1}) {
 			t.Errorf("nobody has removed it: %+v", c)
 		}

@@ -122,7 +122,7 @@ func newWorld(t *testing.T, change ...func(*Hooks)) *world {
 	w := &world{t: t, store: meta.NewMemory(nil, 0), inboxes: NewInboxes(1), gone: make(chan func(), 100)}
 	w.now.Store(1_000_000)
 	clock := w.now.Load
-	w.host = &host{DirectHost: oplog.DirectHost{Clock: clock}}
+	w.host = &host{Clock: clock}
 	var err error
 	w.editor, err = topology.Open(context.Background(), w.store, topology.Options{
 		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 },
@@ -242,7 +242,7 @@ func (w *world) publish(number uint64, id uint64, bodies ...string) {
 	w.t.Helper()
 	var b queue.Batch
 	for _, body := range bodies {
-		m := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("k"), Body: []byte(body)}
+		m := message.Message{Priority: message.NoPriority, RoutingKey: []byte("k"), Body: []byte(body)}
 		if b.Publish(1, number, []queue.ID{queue.ID(id)}, &m); number > 0 {
 			number++
 		}

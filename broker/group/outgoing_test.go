@@ -18,9 +18,9 @@ func TestADeliveryIsAheadOfItsConfirm(t *testing.T) {
 		inboxes.Add(me.Session, w)
 		inboxes.Add(publisher.Session, w)
 		var o outgoing
-		o.add(Event{Effect: queue.Effect{Kind: queue.Confirm, To: publisher}})
+		o.add(Event{Kind: queue.Confirm, To: publisher})
 		for _, kind := range c.consumed {
-			o.add(Event{Effect: queue.Effect{Kind: kind, To: me}})
+			o.add(Event{Kind: kind, To: me})
 		}
 		o.send(inboxes)
 		if !slices.EqualFunc(w.events, c.want, func(e Event, kind queue.Kind) bool { return e.Kind == kind }) {

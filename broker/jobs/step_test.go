@@ -58,7 +58,7 @@ func startJobOn(t *testing.T, log *lossy, messages int) (*topology.Editor, key) 
 	must(err)
 	var b queue.Batch
 	for range messages {
-		b.Publish(1, 0, []queue.ID{at.queue}, &message.Message{Head: message.Head{Priority: message.NoPriority}})
+		b.Publish(1, 0, []queue.ID{at.queue}, &message.Message{Priority: message.NoPriority})
 	}
 	b.Add(&queue.StartJob{Queue: at.queue, Task: []byte(`{"checked":true,"to":"nowhere"}`)})
 	must(g.Carry(t.Context(), &b, func(s *queue.Set) bool { return len(s.Jobs(at.queue)) == 1 }))

@@ -139,7 +139,7 @@ func (l *readLine) fromFields() (m message.Message, err error) {
 	if len(l.Exchange) > math.MaxUint8 || len(l.RoutingKey) > math.MaxUint8 {
 		return m, errors.New("a name is too long")
 	}
-	m = message.Message{Head: message.Head{Priority: message.NoPriority}, Exchange: []byte(l.Exchange), RoutingKey: []byte(l.RoutingKey)}
+	m = message.Message{Priority: message.NoPriority, Exchange: []byte(l.Exchange), RoutingKey: []byte(l.RoutingKey)}
 	if l.Redelivered {
 		m.Flags |= message.FlagRedelivered
 	}

@@ -104,7 +104,7 @@ func TestAnEditedLineKeepsTheHighestPriority(t *testing.T) {
 func exported(t testing.TB, header string, body []byte) string {
 	t.Helper()
 	list := protocol.PropertyList{Present: protocol.FlagHeaders, Headers: protocol.Table{{Key: "a", Value: int32(10)}, {Key: header, Value: "dGV4dA=="}}.Raw()}
-	m := Message{VHost: "/", Queue: "q", Message: message.Message{Exchange: []byte("x"), RoutingKey: []byte("k\xff\xfe"), Props: list.Append(nil), Body: body}}
+	m := Message{VHost: "/", Queue: "q", Exchange: []byte("x"), RoutingKey: []byte("k\xff\xfe"), Props: list.Append(nil), Body: body}
 	var text strings.Builder
 	if err := NewWriter(&text).Write(&m); err != nil {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ func (m *mirror) Send(_ uint64, parts ...[]byte) error {
 		r.Data = slices.Concat(r.Data, parts[1])
 		p := r.propose()
 		key := queue.SessionKey{Node: p.Batch.From.Node, Session: p.Batch.From.Session}
-		m.reply = slices.Concat(eventParts(1, p.Epoch, key, []group.Event{{Effect: queue.Effect{Kind: queue.Applied, Number: p.Batch.From.Seq}}})...)
+		m.reply = slices.Concat(eventParts(1, p.Epoch, key, []group.Event{{Kind: queue.Applied, Number: p.Batch.From.Seq}})...)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func BenchmarkRoute(b *testing.B) {
 			defer m.links.Close()
 			door := dispatch.NewDoor(queue.SessionKey{Node: 1, Session: 100}, m.links)
 			inboxes.Add(100, answers{door})
-			msg := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("k"), Body: make([]byte, 16)}
+			msg := message.Message{Priority: message.NoPriority, RoutingKey: []byte("k"), Body: make([]byte, 16)}
 			ids, number := []queue.ID{1}, uint64(1)
 			burst := func() {
 				batch, err := door.Backend(1)
@@ -103,7 +103,7 @@ func BenchmarkCheck(b *testing.B) {
 		b.Run(fmt.Sprint(messages), func(b *testing.B) {
 			var batch queue.Batch
 			for n := range messages {
-				msg := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("k"), Body: make([]byte, 16+n%2)}
+				msg := message.Message{Priority: message.NoPriority, RoutingKey: []byte("k"), Body: make([]byte, 16+n%2)}
 				batch.Publish(1, uint64(n)+1, []queue.ID{1}, &msg)
 			}
 			data := batch.Bytes()

@@ -304,7 +304,7 @@ func TestASessionEndsWithoutItsGroup(t *testing.T) {
 func (s *session) publishTo(id queue.ID, number uint64, octets int, from oplog.Origin) error {
 	s.w.t.Helper()
 	var b queue.Batch
-	m := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("k"), Body: make([]byte, octets)}
+	m := message.Message{Priority: message.NoPriority, RoutingKey: []byte("k"), Body: make([]byte, octets)}
 	b.Publish(1, number, []queue.ID{id}, &m)
 	return s.hand.Propose(oplog.Batch{From: from, Data: slices.Clone(b.Bytes())})
 }
@@ -333,7 +333,7 @@ func TestWhatWaitsIsBounded(t *testing.T) {
 		one := sessions[n%len(sessions)]
 		before := one.seq
 		var b queue.Batch
-		m := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("k"), Body: make([]byte, 10<<10)}
+		m := message.Message{Priority: message.NoPriority, RoutingKey: []byte("k"), Body: make([]byte, 10<<10)}
 		b.Publish(1, uint64(n)+2, []queue.ID{id}, &m)
 		if one.propose(&b); one.seq == before {
 			refused++

@@ -25,7 +25,7 @@ func eventParts(id, epoch uint64, to queue.SessionKey, events []group.Event) [][
 }
 
 func deliveryOf(record []byte) group.Event {
-	return group.Event{Effect: queue.Effect{Kind: queue.Deliver, Consumer: 1, Count: 1, Stride: uint32(len(record)) + runs.RecordGap}, Group: 1, Data: record}
+	return group.Event{Kind: queue.Deliver, Consumer: 1, Count: 1, Stride: uint32(len(record)) + runs.RecordGap, Group: 1, Data: record}
 }
 
 // sharedDelivery is a bundle with one record of 50 bytes for two sessions. It ends with the length and the number of the reference.
@@ -47,7 +47,7 @@ func TestABundleIsReadAsItWasWritten(t *testing.T) {
 		for session := range 1 + chance.Uint64N(8) {
 			p := group.Parcel{To: queue.SessionKey{Node: 4, Session: session}}
 			for range 1 + chance.IntN(20) {
-				e := group.Event{Effect: queue.Effect{Kind: queue.Confirm}, Group: 1}
+				e := group.Event{Kind: queue.Confirm, Group: 1}
 				if length := chance.IntN(5) * partLeast / 2; length > 0 {
 					e = deliveryOf(entry[chance.IntN(4)*100:][:length])
 				}
@@ -103,7 +103,7 @@ func TestAFanoutTravelsOnceToEachNode(t *testing.T) {
 			w.network.line(1, 4).bytes.Store(0)
 			var b queue.Batch
 			body := strings.Repeat("ab", size/2)
-			b.Publish(1, 1, slices.Concat(ids, oldIDs), &message.Message{Head: message.Head{Priority: message.NoPriority}, Body: []byte(body)})
+			b.Publish(1, 1, slices.Concat(ids, oldIDs), &message.Message{Priority: message.NoPriority, Body: []byte(body)})
 			w.session(1, 200).propose(&b)
 			for _, s := range slices.Concat(all, old) {
 				s.until("the message", func() bool { return slices.Equal(s.got, []string{body}) })
@@ -131,7 +131,7 @@ func TestANodeWithoutBundlesGetsAMessageForEachSession(t *testing.T) {
 		})
 		ids, all := w.consumersOn(4, 3)
 		var b queue.Batch
-		b.Publish(1, 1, ids, &message.Message{Head: message.Head{Priority: message.NoPriority}})
+		b.Publish(1, 1, ids, &message.Message{Priority: message.NoPriority})
 		w.session(1, 200).propose(&b)
 		for _, s := range all {
 			s.until("the message", func() bool { return len(s.got) == 1 })
@@ -147,7 +147,7 @@ func TestEverySessionOfABundleRenewsItsWindow(t *testing.T) {
 		publisher := w.session(1, 200)
 		for n := range 2 {
 			var b queue.Batch
-			b.Publish(1, uint64(n+1), ids, &message.Message{Head: message.Head{Priority: message.NoPriority}, Body: make([]byte, 1<<20)})
+			b.Publish(1, uint64(n+1), ids, &message.Message{Priority: message.NoPriority, Body: make([]byte, 1<<20)})
 			publisher.propose(&b)
 			for _, s := range all {
 				s.until("the message", func() bool { return len(s.got) > n })

@@ -21,7 +21,7 @@ func (s *session) send(to queue.ID, first, last uint64) {
 	s.w.t.Helper()
 	var b queue.Batch
 	for n := first; n <= last; n++ {
-		m := message.Message{Head: message.Head{Priority: message.NoPriority, Flags: message.FlagLetter}, RoutingKey: []byte("k"), Body: []byte("a letter")}
+		m := message.Message{Priority: message.NoPriority, Flags: message.FlagLetter, RoutingKey: []byte("k"), Body: []byte("a letter")}
 		m.Letter = message.Letter{Source: 77, Number: n}
 		b.Publish(0, n, []queue.ID{to}, &m)
 	}

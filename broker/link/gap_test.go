@@ -39,7 +39,7 @@ func (s *slowCarrier) Send(to uint64, parts ...[]byte) error {
 
 // slowWorld returns a world in which a node has a slowCarrier.
 func slowWorld(t *testing.T, node uint64, kind byte) (*world, *slowCarrier) {
-	lane := &slowCarrier{stall: stall{until: make(chan struct{})}, kind: kind}
+	lane := &slowCarrier{until: make(chan struct{}), kind: kind}
 	return newWorld(t, func(env *Env) {
 		if env.Node == node {
 			lane.Carrier, env.Brokers.Lane = env.Brokers.Lane, lane

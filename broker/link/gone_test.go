@@ -55,7 +55,7 @@ func TestWhatASlowSessionHasWaitedForIsLetGo(t *testing.T) {
 			quick := w.session(1, 200)
 			for n := range uint64(40) {
 				var b queue.Batch
-				m := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("k"), Body: make([]byte, window/8)}
+				m := message.Message{Priority: message.NoPriority, RoutingKey: []byte("k"), Body: make([]byte, window/8)}
 				b.Publish(1, n+1, []queue.ID{id}, &m)
 				quick.propose(&b)
 			}

@@ -263,7 +263,7 @@ func (s *session) event(e *group.Event) {
 				s.w.t.Error(err)
 			}
 			s.got = append(s.got, string(m.Body))
-			s.events = append(s.events, group.Event{Effect: queue.Effect{Consumer: e.Consumer, Number: e.Number + uint64(i)}})
+			s.events = append(s.events, group.Event{Consumer: e.Consumer, Number: e.Number + uint64(i)})
 		}
 		if e.Kind == queue.Got {
 			s.answers[e.Request] = append(s.answers[e.Request], queue.Done)
@@ -330,7 +330,7 @@ func (s *session) publish(id queue.ID, first, last uint64) {
 	s.w.t.Helper()
 	var b queue.Batch
 	for n := first; n <= last; n++ {
-		m := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("k"), Body: fmt.Append(nil, n)}
+		m := message.Message{Priority: message.NoPriority, RoutingKey: []byte("k"), Body: fmt.Append(nil, n)}
 		b.Publish(1, n, []queue.ID{id}, &m)
 	}
 	s.propose(&b)

@@ -30,7 +30,7 @@ func TestManyConsumersDoNotFloodTheWayToTheirNode(t *testing.T) {
 	for number := range uint64(2) { // the second finds the way full
 		var b queue.Batch
 		for i := range uint64(consumers) {
-			b.Publish(1, number*consumers+i+1, ids[i:i+1], &message.Message{Head: message.Head{Priority: message.NoPriority}, Body: make([]byte, size)})
+			b.Publish(1, number*consumers+i+1, ids[i:i+1], &message.Message{Priority: message.NoPriority, Body: make([]byte, size)})
 		}
 		publisher.propose(&b)
 		publisher.until("its confirms", func() bool { return publisher.confirmed[(number+1)*consumers] == 1 })

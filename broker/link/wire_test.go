@@ -19,7 +19,7 @@ import (
 func someBatch() []byte {
 	var b queue.Batch
 	for n, body := range []string{"a", "bb"} {
-		m := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("k"), Body: []byte(body)}
+		m := message.Message{Priority: message.NoPriority, RoutingKey: []byte("k"), Body: []byte(body)}
 		b.Publish(1, uint64(n)+1, []queue.ID{1}, &m)
 	}
 	b.Add(&queue.Settle{Consumer: 1, From: 1, To: 2})
@@ -82,7 +82,7 @@ func FuzzReceive(f *testing.F) {
 	f.Add(slices.Concat(proposeParts(1, 1, 0, &oplog.Batch{From: oplog.Origin{Node: 4, Session: 100, Seq: 1}, Data: someBatch()})...))
 	f.Add(appendTook(nil, 1, 1, key, 100))
 	f.Add(slices.Concat(eventParts(1, 1, key, []group.Event{{
-		Effect: queue.Effect{Kind: queue.Deliver, Consumer: 1, Number: 1, Count: 2, Stride: 50}, Data: make([]byte, 100-runs.RecordGap),
+		Kind: queue.Deliver, Consumer: 1, Number: 1, Count: 2, Stride: 50, Data: make([]byte, 100-runs.RecordGap),
 	}})...))
 	f.Add(sharedDelivery())
 	f.Fuzz(func(t *testing.T, data []byte) {

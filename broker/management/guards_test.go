@@ -10,7 +10,6 @@ import (
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/limits"
-	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -48,7 +47,7 @@ func withTenants(t *testing.T) (*world, *[]jsonline.Message) {
 
 func line(vhost, queue string) string {
 	var text strings.Builder
-	_ = jsonline.NewWriter(&text).Write(&jsonline.Message{VHost: vhost, Queue: queue, Message: message.Message{Props: []byte{0, 0}}})
+	_ = jsonline.NewWriter(&text).Write(&jsonline.Message{VHost: vhost, Queue: queue, Props: []byte{0, 0}})
 	return text.String()
 }
 
@@ -96,7 +95,7 @@ func TestNoJobTakesFromAnExclusiveQueue(t *testing.T) {
 
 func TestAnImportKeepsToLimits(t *testing.T) {
 	w, imported := withTenants(t)
-	large := jsonline.Message{VHost: "mine", Queue: "q", Message: message.Message{Props: []byte{0, 0}, Body: []byte("12345")}}
+	large := jsonline.Message{VHost: "mine", Queue: "q", Props: []byte{0, 0}, Body: []byte("12345")}
 	var text strings.Builder
 	w.must(jsonline.NewWriter(&text).Write(&large))
 	for _, c := range []struct{ path, body, limit string }{
@@ -175,7 +174,7 @@ func TestAHeldMessageIsImportedWithinTheLimitsOfItsQueues(t *testing.T) {
 	w.do(201, "PUT", "/policies/mine/small", `{"pattern":"^q$","definition":{"max-message-size":4}}`)
 	var text strings.Builder
 	for _, body := range []string{"1234", "12345"} {
-		m := jsonline.Message{VHost: "mine", Queue: "later", Held: true, Message: message.Message{Props: []byte{0, 0}, Body: []byte(body)}}
+		m := jsonline.Message{VHost: "mine", Queue: "later", Held: true, Props: []byte{0, 0}, Body: []byte(body)}
 		w.must(jsonline.NewWriter(&text).Write(&m))
 	}
 	if got := w.as("management", "POST", "/messages/import", text.String()); len(*imported) != 1 || !strings.Contains(got.body, "max-message-size") {

@@ -189,7 +189,7 @@ func readTags(value any) (tags []string, err error) {
 	case nil:
 		return tags, nil
 	case string:
-		for _, tag := range strings.Split(v, ",") {
+		for tag := range strings.SplitSeq(v, ",") {
 			if tag = strings.TrimSpace(tag); tag != "" {
 				tags = append(tags, tag)
 			}

@@ -12,13 +12,11 @@ import (
 
 func full() Message {
 	return Message{
-		Head: Head{
-			Flags:      FlagPersistent | FlagExpiration | FlagDelay | FlagCounts | FlagDedup | FlagProducer | FlagRedelivered | FlagHidden | FlagFilter | FlagLetter,
-			Priority:   7,
-			Expiration: 60000, Delay: 5000, Deliveries: 3, Acquired: 4, Dedup: []byte("once"), Producer: 11, Sequence: 12,
-			Hidden: []byte("\x02\x03bcc\x00"), Filter: []byte("eu"),
-			Letter: Letter{Source: 13, Number: 14, Floor: 15},
-		},
+		Flags:      FlagPersistent | FlagExpiration | FlagDelay | FlagCounts | FlagDedup | FlagProducer | FlagRedelivered | FlagHidden | FlagFilter | FlagLetter,
+		Priority:   7,
+		Expiration: 60000, Delay: 5000, Deliveries: 3, Acquired: 4, Dedup: []byte("once"), Producer: 11, Sequence: 12,
+		Hidden: []byte("\x02\x03bcc\x00"), Filter: []byte("eu"),
+		Letter:   Letter{Source: 13, Number: 14, Floor: 15},
 		Exchange: []byte("orders"), RoutingKey: []byte("eu.new"), Props: []byte{0x90, 0}, Body: []byte("body"),
 	}
 }
@@ -83,7 +81,7 @@ func TestALengthOfGigabytesIsRefused(t *testing.T) {
 }
 
 func TestPlainRecordDoesNotAllocate(t *testing.T) {
-	in := Message{Head: Head{Priority: NoPriority}, RoutingKey: []byte("q"), Body: make([]byte, 16)}
+	in := Message{Priority: NoPriority, RoutingKey: []byte("q"), Body: make([]byte, 16)}
 	buf := make([]byte, 0, 256)
 	var out Message
 	if n := testing.AllocsPerRun(100, func() {

@@ -151,7 +151,7 @@ func global(p *page, all *nodeView) {
 
 // logins writes the login attempts, by protocol.
 func (s *Server) logins(p *page, prefix string) {
-	each(p, prefix, []metric[auth.Attempts]{
+	p.each(prefix, []metric[auth.Attempts]{
 		{"auth_attempts_total", counter, "Logins that were tried", func(t *auth.Attempts) float64 { return float64(t.Succeeded + t.Failed) }, nil},
 		{"auth_attempts_succeeded_total", counter, "Logins that were accepted", func(t *auth.Attempts) float64 { return float64(t.Succeeded) }, nil},
 		{"auth_attempts_failed_total", counter, "Logins that were refused", func(t *auth.Attempts) float64 { return float64(t.Failed) }, nil},
@@ -240,7 +240,7 @@ func (s *Server) own(p *page) {
 		{"disk_bytes", gauge, "Bytes that the data directory takes", float64(u.DiskBytes)},
 		{"entry_bytes", gauge, "Bytes of the log's entries that are kept", float64(u.HeldBytes)},
 	})
-	each(p, "warren_group_", []metric[GroupProgress]{
+	p.each("warren_group_", []metric[GroupProgress]{
 		{"entries_total", counter, "Entries of a group's log that were applied", func(g *GroupProgress) float64 { return float64(g.Entries) }, nil},
 		{"entry_bytes_total", counter, "Bytes of the entries that were applied", func(g *GroupProgress) float64 { return float64(g.Bytes) }, nil},
 		{"applied_index", gauge, "Newest entry that was applied", func(g *GroupProgress) float64 { return float64(g.Applied) }, nil},

@@ -48,14 +48,14 @@ func (s *Server) aggregated(p *page, all *nodeView) {
 	for i := range queueFamilies {
 		queueFamilies[i].total(p, all, sums[i])
 	}
-	total(p, all, channelFamilies, all.channels)
-	total(p, all, connectionFamilies, all.connections)
-	total(p, all, exchangeFamilies, nil)
+	p.total(all, channelFamilies, all.channels)
+	p.total(all, connectionFamilies, all.connections)
+	p.total(all, exchangeFamilies, nil)
 	p.one(prefix+"exchange_messages_confirmed_total", counter, "Messages that were confirmed, of all exchanges", float64(all.total[stats.Confirm]))
 	s.slowestCommit(p)
 }
 
-func total[T any](p *page, all *nodeView, families []family[T], objects []T) {
+func (p *page) total[T any](all *nodeView, families []family[T], objects []T) {
 	sums := zeros(families)
 	for i := range families {
 		for j := range objects {
@@ -69,18 +69,18 @@ func total[T any](p *page, all *nodeView, families []family[T], objects []T) {
 func (s *Server) everyObject(p *page, all *nodeView) {
 	everything := &filter{}
 	queues := s.queues(p.ctx, all.catalog, everything, true)
-	writeFamilies(p, prefix, nil, queueFamilies, queues, queueLabels)
+	p.writeFamilies(prefix, nil, queueFamilies, queues, queueLabels)
 	queueInfo(p, prefix, queues)
-	writeFamilies(p, prefix, nil, channelFamilies, all.channels, channelLabels)
-	writeFamilies(p, prefix, nil, connectionFamilies, all.connections, connectionLabels)
-	writeFamilies(p, prefix, nil, exchangeFamilies, all.exchanges(everything), exchangeLabels)
+	p.writeFamilies(prefix, nil, channelFamilies, all.channels, channelLabels)
+	p.writeFamilies(prefix, nil, connectionFamilies, all.connections, connectionLabels)
+	p.writeFamilies(prefix, nil, exchangeFamilies, all.exchanges(everything), exchangeLabels)
 }
 
 // writeFamilies writes the named families, or all if names is nil.
-func writeFamilies[T any](p *page, prefix string, names map[string]bool, families []family[T], objects []T, labels func(*T) string) {
+func (p *page) writeFamilies[T any](prefix string, names map[string]bool, families []family[T], objects []T, labels func(*T) string) {
 	for i := range families {
 		if names == nil || names[families[i].name] {
-			each(p, prefix, families[i].metrics, objects, labels)
+			p.each(prefix, families[i].metrics, objects, labels)
 		}
 	}
 }
@@ -114,14 +114,14 @@ func (s *Server) detailed(p *page, f filter) {
 	}
 	if anyOf(names, queueFamilies) {
 		queues := s.queues(p.ctx, all.catalog, &f, names["queue_metrics"])
-		writeFamilies(p, prefix, names, queueFamilies, queues, queueLabels)
+		p.writeFamilies(prefix, names, queueFamilies, queues, queueLabels)
 		if names["queue_coarse_metrics"] || names["queue_consumer_count"] {
 			queueInfo(p, prefix, queues)
 		}
 	}
-	writeFamilies(p, prefix, names, channelFamilies, all.channels, channelLabels)
-	writeFamilies(p, prefix, names, connectionFamilies, all.connections, connectionLabels)
-	writeFamilies(p, prefix, names, exchangeFamilies, all.exchanges(&f), exchangeLabels)
+	p.writeFamilies(prefix, names, channelFamilies, all.channels, channelLabels)
+	p.writeFamilies(prefix, names, connectionFamilies, all.connections, connectionLabels)
+	p.writeFamilies(prefix, names, exchangeFamilies, all.exchanges(&f), exchangeLabels)
 	cluster(p, all.catalog, &f)
 	s.identity(p, all.catalog, "detailed")
 }

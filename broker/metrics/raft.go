@@ -26,7 +26,7 @@ var memberMetrics = []metric[GroupProgress]{
 // members writes the progress of the other members of the groups led here, so each group appears on one node's page.
 func members(p *page, groups []GroupProgress) {
 	led := slices.DeleteFunc(slices.Clone(groups), func(g GroupProgress) bool { return !g.Leads })
-	each(p, "warren_group_", memberMetrics, led, groupLabels)
+	p.each("warren_group_", memberMetrics, led, groupLabels)
 }
 
 func groupLabels(g *GroupProgress) string { return groupLabel(g.Group) }
@@ -38,7 +38,7 @@ func (s *Server) raft(p *page, prefix string) {
 	if s.Storage == nil {
 		return
 	}
-	each(p, prefix, raftMetrics, s.Storage().Groups, func(g *GroupProgress) string { return groupLabels(g) + `,ra_system="quorum_queues"` })
+	p.each(prefix, raftMetrics, s.Storage().Groups, func(g *GroupProgress) string { return groupLabels(g) + `,ra_system="quorum_queues"` })
 }
 
 // slowestCommit writes the highest commit latency of all groups.

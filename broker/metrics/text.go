@@ -119,7 +119,7 @@ type family[T any] struct {
 }
 
 // each writes metrics per object.
-func each[T any](p *page, prefix string, metrics []metric[T], objects []T, labels func(*T) string) {
+func (p *page) each[T any](prefix string, metrics []metric[T], objects []T, labels func(*T) string) {
 	known := make([]string, len(objects))
 	for i := range objects {
 		known[i] = labels(&objects[i])

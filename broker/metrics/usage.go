@@ -14,7 +14,7 @@ func (s *Server) used(p *page) {
 	var list []queue.AccountUsage
 	s.Usage(func(a queue.Account, u queue.Usage) { list = append(list, queue.AccountUsage{Account: a, Usage: u}) })
 	slices.SortFunc(list, queue.ByAccount)
-	each(p, "warren_usage_", []metric[queue.AccountUsage]{
+	p.each("warren_usage_", []metric[queue.AccountUsage]{
 		{"published_total", counter, "Messages that users have published", func(u *queue.AccountUsage) float64 { return float64(u.Published) }, nil},
 		{"published_bytes_total", counter, "Bytes of these", func(u *queue.AccountUsage) float64 { return float64(u.PublishedBytes) }, nil},
 		{"delivered_total", counter, "Messages delivered to users", func(u *queue.AccountUsage) float64 { return float64(u.Delivered) }, nil},

@@ -12,7 +12,7 @@ func (s *Server) routeMetrics(p *page) {
 		return
 	}
 	list := s.Ways()
-	each(p, "warren_group_", []metric[link.RouteStatus]{
+	p.each("warren_group_", []metric[link.RouteStatus]{
 		{"refuses", gauge, "1 while this node rejects new messages and requests for a group, because it has had no leader for too long", func(w *link.RouteStatus) float64 { return map[bool]float64{true: 1}[w.Refuses] }, nil},
 		{"waiting_bytes", gauge, "Bytes sent to a group or waiting for it that are not applied yet", func(w *link.RouteStatus) float64 { return float64(w.Waiting) }, nil},
 		{"refused_requests_total", counter, "Consumers, gets and other requests rejected because there was no leader", func(w *link.RouteStatus) float64 { return float64(w.Requests) }, nil},

@@ -91,7 +91,7 @@ func TestWhatPatternsMean(t *testing.T) {
 			if list == "" {
 				continue
 			}
-			for _, name := range strings.Split(list, " ") {
+			for name := range strings.SplitSeq(list, " ") {
 				if p.Match(name) != (i == 0) {
 					t.Errorf("%.40s: %q is %t", pattern, name, i != 0)
 				}

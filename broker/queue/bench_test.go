@@ -63,7 +63,7 @@ func quorum(c *Config) { c.Type = Quorum }
 func burstOf(n int, differ bool, targets ...ID) func(*Batch) {
 	return func(b *Batch) {
 		for i := range n {
-			m := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("key"), Props: make([]byte, 2)}
+			m := message.Message{Priority: message.NoPriority, RoutingKey: []byte("key"), Props: make([]byte, 2)}
 			m.Body = make([]byte, 16)
 			if differ {
 				m.Body = make([]byte, 16+i%64)

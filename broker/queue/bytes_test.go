@@ -56,8 +56,8 @@ func fillFields(v reflect.Value, n *int) {
 	switch {
 	case !v.CanSet():
 	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			fillFields(v.Field(i), n)
+		for _, field := range v.Fields() {
+			fillFields(field, n)
 		}
 		return
 	case v.Kind() == reflect.Slice:
@@ -111,7 +111,7 @@ func TestSnapshotsKeepTheirBytes(t *testing.T) {
 	log, s := codec.Reader(must(io.ReadAll(packed))), NewSet(func(uint64, int64) {})
 	var got strings.Builder
 	for index := uint64(1); len(log.Data) > 0; index++ {
-		e, err := oplog.ParseEntry(index, log.Take(codec.Count(log, 0)), nil)
+		e, err := oplog.ParseEntry(index, log.Take(log.Count(0)), nil)
 		if err == nil {
 			_, err = s.Apply(&e, nil)
 		}

@@ -193,9 +193,9 @@ func (c *Config) code(w *codec.Codec) {
 	*c = DefaultConfig()
 	fields := c.fields()
 	var n, tag uint8
-	for codec.Int8(w, &n); n > 0; n-- {
-		codec.Int8(w, &tag)
-		value := w.Take(codec.Count(w, 0))
+	for w.Int8(&n); n > 0; n-- {
+		w.Int8(&tag)
+		value := w.Take(w.Count(0))
 		for _, f := range fields {
 			if f.tag == tag && !w.Bad {
 				f.set(value)

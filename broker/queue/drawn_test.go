@@ -76,8 +76,8 @@ func TestEverySettingIsDrawn(t *testing.T) {
 	}
 	for _, of := range []any{Config{}, Attach{}, message.Head{}} {
 		kind := reflect.TypeOf(of)
-		for i := range kind.NumField() {
-			name := kind.String() + "." + kind.Field(i).Name
+		for field := range kind.Fields() {
+			name := kind.String() + "." + field.Name
 			if _, given := notDrawn[name]; given != (len(values[name]) < 2) {
 				t.Errorf("%s had %d values; excused: %v", name, len(values[name]), given)
 			}

@@ -323,9 +323,9 @@ func (g *generator) classic(ids ...ID) bool {
 
 func (g *generator) message() message.Message {
 	m := message.Message{
-		Head:  message.Head{Priority: message.NoPriority},
-		Props: make([]byte, pick(g, 2, 2, 20)),
-		Body:  make([]byte, pick(g, g.sizes...)),
+		Priority: message.NoPriority,
+		Props:    make([]byte, pick(g, 2, 2, 20)),
+		Body:     make([]byte, pick(g, g.sizes...)),
 	}
 	if g.chance(30) {
 		m.Priority = uint8(pick(g, 0, 1, 3, 9, 40))

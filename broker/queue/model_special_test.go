@@ -115,7 +115,7 @@ func (m *model) takeIn(q *modelQueue, msg *message.Message) {
 		}
 		for n := q.producers[msg.Producer] + 1; n < msg.Sequence; n++ {
 			if m.unsent()[n] {
-				m.miss(q, &message.Message{Head: message.Head{Flags: message.FlagProducer, Producer: msg.Producer, Sequence: n}})
+				m.miss(q, &message.Message{Flags: message.FlagProducer, Producer: msg.Producer, Sequence: n})
 			}
 		}
 		q.producers[msg.Producer] = max(q.producers[msg.Producer], msg.Sequence)

@@ -74,7 +74,7 @@ func (s *script) args(d *datadriven.TestData) args {
 
 func (s *script) words(line string) args {
 	a := args{s: s, set: map[string]string{}}
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		key, value, given := strings.Cut(word, "=")
 		switch {
 		case given:
@@ -296,7 +296,7 @@ func (s *script) addConsumer(b *Batch, name string, a args, q ID, r uint32) {
 
 func (s *script) addPublish(b *Batch, a args, input string) {
 	var targets []ID
-	for _, text := range strings.Split(a.set["q"], ",") {
+	for text := range strings.SplitSeq(a.set["q"], ",") {
 		id, _ := strconv.Atoi(text)
 		targets = append(targets, ID(max(id, 1)))
 	}
@@ -311,7 +311,7 @@ func (s *script) addPublish(b *Batch, a args, input string) {
 	for _, name := range a.names {
 		publish(a.message(name))
 	}
-	for _, line := range strings.Split(strings.TrimSpace(input), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(input), "\n") {
 		for _, name := range s.words(line).names {
 			publish(s.words(line).message(name))
 		}

@@ -91,7 +91,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 // batch is several commands, one a line, in one batch with a number.
 func (s *script) batch(a args, lines string) string {
 	var b Batch
-	for _, line := range strings.Split(strings.TrimSpace(lines), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(lines), "\n") {
 		name, rest, _ := strings.Cut(line, " ")
 		s.add(&b, name, s.words(rest), "")
 	}

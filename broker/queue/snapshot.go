@@ -41,7 +41,7 @@ func (s *Set) Snapshot(to io.Writer) (err error) {
 		}
 	}
 	s.codeShared(w, true)
-	codec.Count(w, len(s.queues))
+	w.Count(len(s.queues))
 	for _, id := range s.ids() {
 		s.codeQueue(w, s.queues[id])
 		w.Put(nil) // spills
@@ -77,7 +77,7 @@ func (s *Set) Restore(from io.Reader) error {
 	case snapshotPlain, snapshotWithParked:
 	case snapshotLeveled:
 		var level format.Version
-		codec.Int32(r, &level)
+		r.Int32(&level)
 		if err := fresh.raise(level); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (s *Set) Restore(from io.Reader) error {
 		return ErrSnapshot
 	}
 	fresh.codeShared(r, version != snapshotPlain)
-	for n := codec.Count(r, 0); n > 0 && !r.Bad; n-- {
+	for n := r.Count(0); n > 0 && !r.Bad; n-- {
 		q := &queue{extras: &noExtras}
 		if fresh.codeQueue(r, q); !r.Bad {
 			fresh.adopt(q)

@@ -15,11 +15,11 @@ import (
 
 // codeShared codes what belongs to no single queue. The oldest snapshots have nothing parked.
 func (s *Set) codeShared(w *codec.Codec, withParked bool) {
-	codec.Int64(w, &s.index)
-	codec.Int64(w, &s.now, &s.woken)
+	w.Int64(&s.index)
+	w.Int64(&s.now, &s.woken)
 	sessions := slices.Collect(maps.Values(s.sessions))
 	sortSessions(sessions)
-	codec.List(w, &sessions, func(ses **session) {
+	w.List(&sessions, func(ses **session) {
 		s.codeSessionKey(w, ses)
 		(*ses).code(w, s.format)
 	})
@@ -28,9 +28,9 @@ func (s *Set) codeShared(w *codec.Codec, withParked bool) {
 	}
 	if s.format >= format.V3 {
 		s.meter.code(w)
-		codec.Map(w, &s.jobs, cmp.Compare, func(id *ID, jobs *[]*Job) {
-			codec.Int64(w, id)
-			codec.List(w, jobs, func(j **Job) { codec.Made(j).code(w) })
+		w.Map(&s.jobs, cmp.Compare, func(id *ID, jobs *[]*Job) {
+			w.Int64(id)
+			w.List(jobs, func(j **Job) { codec.Made(j).code(w) })
 		})
 	}
 }
@@ -42,19 +42,19 @@ func (s *Set) codeLast(w *codec.Codec) {
 		return s.format >= format.V3 && (needed || s.era != 0 || w.Reading && len(w.Data) > 0)
 	}
 	if follows(lags || s.configured != 0 || s.letterNumberFloor != 0) {
-		codec.Int64(w, &s.configured)
+		w.Int64(&s.configured)
 	}
 	if follows(lags || s.letterNumberFloor != 0) {
-		codec.Int64(w, &s.letterNumberFloor)
+		w.Int64(&s.letterNumberFloor)
 	}
 	if follows(lags || s.sourceOffset != 0) {
-		codec.Int64(w, &s.sourceOffset)
+		w.Int64(&s.sourceOffset)
 	}
 	if follows(lags) {
-		codec.Int64(w, &s.lag, &s.skipped)
+		w.Int64(&s.lag, &s.skipped)
 	}
 	if follows(s.era != 0) {
-		codec.Int64(w, &s.era, &s.eraBegan)
+		w.Int64(&s.era, &s.eraBegan)
 	}
 }
 
@@ -69,22 +69,22 @@ func (s *Set) codeSessionKey(w *codec.Codec, ses **session) {
 	*ses = s.session(key)
 }
 
-func (k *SessionKey) code(w *codec.Codec) { codec.Int64(w, &k.Node, &k.Session) }
+func (k *SessionKey) code(w *codec.Codec) { w.Int64(&k.Node, &k.Session) }
 
 func (ses *session) code(w *codec.Codec, at format.Version) {
-	codec.Int64(w, &ses.last)
+	w.Int64(&ses.last)
 	if at < format.V3 {
 		return
 	}
 	ses.codeFlags(w)
-	codec.List(w, &ses.refusals, func(r *refusal) {
-		codec.Int64(w, &r.seq)
-		codec.Int16(w, &r.channel)
-		codec.Int64(w, &r.first)
-		codec.Int32(w, &r.count)
+	w.List(&ses.refusals, func(r *refusal) {
+		w.Int64(&r.seq)
+		w.Int16(&r.channel)
+		w.Int64(&r.first)
+		w.Int32(&r.count)
 	})
 	ses.unsent.code(w)
-	codec.Optional(w, &ses.payer, func(p *payer) { p.account.code(w) })
+	w.Optional(&ses.payer, func(p *payer) { p.account.code(w) })
 }
 
 // The flags of a session.
@@ -101,25 +101,25 @@ func (ses *session) codeFlags(w *codec.Codec) {
 	if len(ses.polled) > 0 {
 		flags |= sessionPolls
 	}
-	if codec.Int8(w, &flags); w.Reading {
+	if w.Int8(&flags); w.Reading {
 		ses.asksAgain = flags&sessionAsksAgain != 0
 	}
 	if flags&sessionPolls != 0 {
-		codec.List(w, &ses.polled, func(id *ID) { codec.Int64(w, id) })
+		w.List(&ses.polled, func(id *ID) { w.Int64(id) })
 	}
 }
 
 func (s *Set) codeParked(w *codec.Codec) {
-	codec.Int64(w, &s.revision)
+	w.Int64(&s.revision)
 	queues := s.parked.queues // decoded runs go through add, which counts them
-	codec.Map(w, &queues, cmp.Compare, func(id *ID, waiting *[]parkedRun) {
-		codec.Int64(w, id)
-		codec.List(w, waiting, func(e *parkedRun) {
+	w.Map(&queues, cmp.Compare, func(id *ID, waiting *[]parkedRun) {
+		w.Int64(id)
+		w.List(waiting, func(e *parkedRun) {
 			e.to.code(w)
 			e.Run.Code(w)
-			codec.Int16(w, &e.channel)
-			codec.Int64(w, &e.number, &e.seq)
-			codec.Bytes(w, &e.head)
+			w.Int16(&e.channel)
+			w.Int64(&e.number, &e.seq)
+			w.Bytes(&e.head)
 			if s.format >= format.V3 {
 				e.unsent.code(w)
 			}
@@ -131,9 +131,9 @@ func (s *Set) codeParked(w *codec.Codec) {
 }
 
 func (m *meter) code(w *codec.Codec) {
-	codec.Bool(w, &m.on)
-	codec.Int64(w, &m.ends)
-	codec.Int64(w, &m.filed)
+	w.Bool(&m.on)
+	w.Int64(&m.ends)
+	w.Int64(&m.filed)
 	open := m.now().Accounts
 	codeAccounts(w, &open)
 	if w.Reading {
@@ -142,25 +142,25 @@ func (m *meter) code(w *codec.Codec) {
 			m.of(one.Account).Add(&one.Usage)
 		}
 	}
-	codec.List(w, &m.closed, func(h *HourUsage) {
-		codec.Int64(w, &h.Hour)
+	w.List(&m.closed, func(h *HourUsage) {
+		w.Int64(&h.Hour)
 		codeAccounts(w, &h.Accounts)
 	})
 }
 
 func (j *Job) code(w *codec.Codec) {
-	codec.Int64(w, &j.Number)
-	codec.Int8(w, &j.State)
-	codec.Bytes(w, &j.Task)
+	w.Int64(&j.Number)
+	w.Int8(&j.State)
+	w.Bytes(&j.Task)
 	j.At.Code(w)
-	codec.Int64(w, &j.Begun, &j.Ended, &j.Total, &j.Looked, &j.Moving, &j.Moved)
+	w.Int64(&j.Begun, &j.Ended, &j.Total, &j.Looked, &j.Moving, &j.Moved)
 	j.Stayed.code(w)
-	codec.Int64(w, &j.Last)
+	w.Int64(&j.Last)
 }
 
 func (s *Set) codeQueue(w *codec.Codec, q *queue) {
-	codec.Int64(w, &q.id)
-	codec.String(w, &q.vhost, &q.name)
+	w.Int64(&q.id)
+	w.String(&q.vhost, &q.name)
 	if w.Reading {
 		var config Config
 		config.code(w)
@@ -170,33 +170,33 @@ func (s *Set) codeQueue(w *codec.Codec, q *queue) {
 	} else {
 		q.config.code(w)
 	}
-	codec.Bool(w, &q.everUsed, &q.deleted, &q.quiescing)
-	codec.Int64(w, &q.lastUsed, &q.armed)
-	codec.Int64(w, &q.outboxNext)
+	w.Bool(&q.everUsed, &q.deleted, &q.quiescing)
+	w.Int64(&q.lastUsed, &q.armed)
+	w.Int64(&q.outboxNext)
 	q.stats.code(w)
 	q.lanes.Code(w)
 	q.returned.Code(w)
 	s.codeOutbox(w, q)
 	q.stream.Code(w)
-	codec.Bool(w, &q.scanning)
+	w.Bool(&q.scanning)
 	q.waiting.Code(w)
 	q.keys.Code(w, q.config.Type == Relay)
 	q.producers.code(w, s.format)
 	q.letters.code(w)
-	codec.Int64(w, &q.overdue)
+	w.Int64(&q.overdue)
 	if s.format >= format.V3 {
 		q.reach.Code(w)
-		codec.Optional(w, &q.former, func(former *Config) { former.code(w) })
+		w.Optional(&q.former, func(former *Config) { former.code(w) })
 	}
 	one := func(c **consumer) { s.codeConsumer(w, codec.Made(c)) }
-	codec.List(w, &q.consumers, one)
-	codec.List(w, &q.detached, one)
+	w.List(&q.consumers, one)
+	w.List(&q.detached, one)
 	q.codeTurns(w)
 }
 
 func (st *Stats) code(w *codec.Codec) {
-	codec.Int64(w, &st.Published, &st.Delivered, &st.DeliveredNoAck, &st.Got, &st.GotNoAck, &st.GotEmpty, &st.Redelivered)
-	codec.Int64(w, &st.Acked, &st.Dropped, &st.Expired, &st.DeadLettered)
+	w.Int64(&st.Published, &st.Delivered, &st.DeliveredNoAck, &st.Got, &st.GotNoAck, &st.GotEmpty, &st.Redelivered)
+	w.Int64(&st.Acked, &st.Dropped, &st.Expired, &st.DeadLettered)
 }
 
 func (s *Set) codeOutbox(w *codec.Codec, q *queue) {
@@ -214,8 +214,8 @@ func (d *departure) code(w *codec.Codec) {
 }
 
 func (d *departure) codeReason(w *codec.Codec) {
-	codec.Int8(w, &d.reason)
-	codec.Bool(w, &d.flagged)
+	w.Int8(&d.reason)
+	w.Bool(&d.flagged)
 }
 
 func (d *departure) codeMove(w *codec.Codec) {
@@ -223,7 +223,7 @@ func (d *departure) codeMove(w *codec.Codec) {
 	if d.move != nil {
 		m = *d.move
 	}
-	if codec.Int64(w, &m.job); m.job == 0 {
+	if w.Int64(&m.job); m.job == 0 {
 		return
 	}
 	if m.Target.code(w); w.Reading {
@@ -232,9 +232,9 @@ func (d *departure) codeMove(w *codec.Codec) {
 }
 
 func (p *producers) code(w *codec.Codec, at format.Version) {
-	codec.Map(w, p, cmp.Compare, func(id *uint64, value **producer) {
+	w.Map(p, cmp.Compare, func(id *uint64, value **producer) {
 		one := codec.Made(value)
-		codec.Int64(w, id, &one.last, &one.used)
+		w.Int64(id, &one.last, &one.used)
 		if at >= format.V3 {
 			one.refused.code(w)
 		}
@@ -242,32 +242,32 @@ func (p *producers) code(w *codec.Codec, at format.Version) {
 }
 
 func (p *letters) code(w *codec.Codec) {
-	codec.Map(w, p, cmp.Compare, func(id *ID, value **sourceLetters) {
+	w.Map(p, cmp.Compare, func(id *ID, value **sourceLetters) {
 		one := codec.Made(value)
-		codec.Int64(w, id)
-		codec.Int64(w, &one.used)
+		w.Int64(id)
+		w.Int64(&one.used)
 		one.Numbers.code(w)
 	})
 }
 
 func (s *Set) codeConsumer(w *codec.Codec, c *consumer) {
 	s.codeSessionKey(w, &c.session)
-	codec.Int32(w, &c.id)
-	codec.Int16(w, &c.channel)
-	codec.String(w, &c.tag)
-	codec.Bytes(w, &c.arguments)
-	codec.Int64(w, &c.priority)
-	codec.Int32(w, &c.prefetch)
-	codec.Int64(w, &c.window, &c.timeout)
-	codec.Int64(w, &c.next)
+	w.Int32(&c.id)
+	w.Int16(&c.channel)
+	w.String(&c.tag)
+	w.Bytes(&c.arguments)
+	w.Int64(&c.priority)
+	w.Int32(&c.prefetch)
+	w.Int64(&c.window, &c.timeout)
+	w.Int64(&c.next)
 	codeAckMode(w, &c.noAck, &c.automatic, &c.early)
-	codec.Bool(w, &c.exclusive, &c.getter, &c.gone, &c.unfiltered)
-	codec.Int64(w, &c.cursor)
-	codec.List(w, &c.filters, func(hash *uint32) { codec.Int32(w, hash) })
+	w.Bool(&c.exclusive, &c.getter, &c.gone, &c.unfiltered)
+	w.Int64(&c.cursor)
+	w.List(&c.filters, func(hash *uint32) { w.Int32(hash) })
 	c.unacked.Code(w, s.format >= format.V3, func(h *runs.Noted[deliveryTime]) {
-		codec.Int64(w, &h.Note)
+		w.Int64(&h.Note)
 		h.Code(w)
-	}, func(t *deliveryTime, w *codec.Codec) { codec.Int64(w, t) })
+	}, func(t *deliveryTime, w *codec.Codec) { w.Int64(t) })
 	if s.format >= format.V3 {
 		c.reach.Code(w)
 	}
@@ -282,15 +282,15 @@ func (q *queue) codeTurns(w *codec.Codec) {
 	}
 	place := func(c **consumer) {
 		if !w.Reading {
-			codec.Count(w, places[*c])
-		} else if n := codec.Count(w, 0); n > 0 && n <= len(q.consumers) {
+			w.Count(places[*c])
+		} else if n := w.Count(0); n > 0 && n <= len(q.consumers) {
 			*c = q.consumers[n-1]
 		}
 	}
 	place(&q.single)
 	place(&q.exclusive)
 	order := q.servingOrder()
-	codec.List(w, &order, func(c **consumer) {
+	w.List(&order, func(c **consumer) {
 		if place(c); w.Reading && *c != nil {
 			q.enter(*c)
 		}

@@ -134,64 +134,64 @@ func (*Extend) op() Op      { return OpExtend }
 
 // The fields of the commands, as stored in logs and sent between nodes. Their order never changes.
 
-func (c *Detach) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Request) }
-func (c *Credit) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Bytes) }
+func (c *Detach) code(w *codec.Codec)   { w.Int32(&c.Consumer, &c.Request) }
+func (c *Credit) code(w *codec.Codec)   { w.Int32(&c.Consumer, &c.Bytes) }
 func (c *Reject) code(w *codec.Codec)   { (*Return)(c).code(w) }
 func (*Tick) code(*codec.Codec)         {}
-func (c *Keep) code(w *codec.Codec)     { codec.Int32(w, &c.Consumer) }
-func (c *Adjust) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Prefetch) }
-func (c *Knows) code(w *codec.Codec)    { codec.Int64(w, &c.Revision) }
-func (c *Raise) code(w *codec.Codec)    { codec.Int32(w, &c.Format) }
-func (c *Heard) code(w *codec.Codec)    { codec.Int64(w, &c.Seq) }
+func (c *Keep) code(w *codec.Codec)     { w.Int32(&c.Consumer) }
+func (c *Adjust) code(w *codec.Codec)   { w.Int32(&c.Consumer, &c.Prefetch) }
+func (c *Knows) code(w *codec.Codec)    { w.Int64(&c.Revision) }
+func (c *Raise) code(w *codec.Codec)    { w.Int32(&c.Format) }
+func (c *Heard) code(w *codec.Codec)    { w.Int64(&c.Seq) }
 func (c *Unsent) code(w *codec.Codec)   { c.Numbers.code(w) }
 func (c *Identify) code(w *codec.Codec) { c.Account.code(w) }
-func (c *Meter) code(w *codec.Codec)    { codec.Bool(w, &c.On) }
+func (c *Meter) code(w *codec.Codec)    { w.Bool(&c.On) }
 func (c *Charge) code(w *codec.Codec)   { codeAccounts(w, &c.Accounts) }
 func (*Began) code(*codec.Codec)        {}
-func (c *Lag) code(w *codec.Codec)      { codec.Int64(w, &c.Ms) }
+func (c *Lag) code(w *codec.Codec)      { w.Int64(&c.Ms) }
 func (*Restarted) code(*codec.Codec)    {}
 func (*TakeOver) code(*codec.Codec)     {}
-func (c *Era) code(w *codec.Codec)      { codec.Int64(w, &c.Number) }
+func (c *Era) code(w *codec.Codec)      { w.Int64(&c.Number) }
 
-func (c *Configured) code(w *codec.Codec) { codec.Int64(w, &c.Revision) }
+func (c *Configured) code(w *codec.Codec) { w.Int64(&c.Revision) }
 
 func (c *Extend) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int32(w, &c.Ms)
+	w.Int64(&c.Queue)
+	w.Int32(&c.Ms)
 }
 
 func (c *Declare) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int32(w, &c.Request)
-	codec.String(w, &c.VHost, &c.Name)
+	w.Int64(&c.Queue)
+	w.Int32(&c.Request)
+	w.String(&c.VHost, &c.Name)
 	c.Config.code(w)
 }
 
 func (c *Delete) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int32(w, &c.Request)
-	codec.Bool(w, &c.IfUnused, &c.IfEmpty)
+	w.Int64(&c.Queue)
+	w.Int32(&c.Request)
+	w.Bool(&c.IfUnused, &c.IfEmpty)
 }
 
 func (c *Purge) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int32(w, &c.Request)
+	w.Int64(&c.Queue)
+	w.Int32(&c.Request)
 }
 
 func (c *Attach) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int32(w, &c.Consumer, &c.Request)
-	codec.Int16(w, &c.Channel)
-	codec.Int32(w, &c.Prefetch, &c.Window)
+	w.Int64(&c.Queue)
+	w.Int32(&c.Consumer, &c.Request)
+	w.Int16(&c.Channel)
+	w.Int32(&c.Prefetch, &c.Window)
 	codeAckMode(w, &c.NoAck, &c.Automatic, new(bool))
-	codec.Bool(w, &c.Exclusive)
-	codec.Int64(w, &c.Priority, &c.TimeoutMs)
-	codec.String(w, &c.Tag)
-	codec.Bytes(w, &c.Arguments)
-	codec.Int8(w, &c.From.Kind)
-	codec.Int64(w, &c.From.Value)
-	codec.List(w, &c.Filters, func(hash *uint32) { codec.Int32(w, hash) })
-	codec.Bool(w, &c.Unfiltered)
+	w.Bool(&c.Exclusive)
+	w.Int64(&c.Priority, &c.TimeoutMs)
+	w.String(&c.Tag)
+	w.Bytes(&c.Arguments)
+	w.Int8(&c.From.Kind)
+	w.Int64(&c.From.Value)
+	w.List(&c.Filters, func(hash *uint32) { w.Int32(hash) })
+	w.Bool(&c.Unfiltered)
 }
 
 // Further values of the byte that encodes Attach.NoAck.
@@ -210,29 +210,29 @@ func codeAckMode(w *codec.Codec, noAck, automatic, early *bool) {
 	case *early:
 		mode = ackEarly
 	}
-	if codec.Int8(w, &mode); w.Reading {
+	if w.Int8(&mode); w.Reading {
 		*automatic, *early = mode == ackAutomatic, mode == ackEarly
 		*noAck = mode != 0 && !*automatic && !*early
 	}
 }
 
 func (c *Settle) code(w *codec.Codec) {
-	codec.Int32(w, &c.Consumer)
-	codec.Int64(w, &c.From, &c.To)
+	w.Int32(&c.Consumer)
+	w.Int64(&c.From, &c.To)
 }
 
 func (c *SettleEarly) code(w *codec.Codec) { (*Settle)(c).code(w) }
 
 func (c *Return) code(w *codec.Codec) {
-	codec.Int32(w, &c.Consumer)
-	codec.Int64(w, &c.From, &c.To)
-	codec.Int8(w, &c.Cause)
+	w.Int32(&c.Consumer)
+	w.Int64(&c.From, &c.To)
+	w.Int8(&c.Cause)
 }
 
 func (c *Get) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int32(w, &c.Consumer, &c.Request)
-	codec.Int16(w, &c.Channel)
+	w.Int64(&c.Queue)
+	w.Int32(&c.Consumer, &c.Request)
+	w.Int16(&c.Channel)
 	codeAckMode(w, &c.NoAck, &c.Automatic, &c.Early) // isEarly expects it last
 }
 
@@ -243,7 +243,7 @@ const (
 )
 
 func (c *Down) code(w *codec.Codec) {
-	codec.Int64(w, &c.Node, &c.First, &c.Last)
+	w.Int64(&c.Node, &c.First, &c.Last)
 	how := byte(0)
 	if c.Lost {
 		how = downLost
@@ -251,98 +251,98 @@ func (c *Down) code(w *codec.Codec) {
 	if c.Lost && c.Outlived {
 		how |= downOutlived
 	}
-	codec.Int8(w, &how)
+	w.Int8(&how)
 	if w.Reading {
 		c.Lost, c.Outlived = how != 0, how&downOutlived != 0
 	}
-	codec.Int32(w, &c.Request)
+	w.Int32(&c.Request)
 }
 
 func (c *Configure) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
+	w.Int64(&c.Queue)
 	c.Config.code(w)
 }
 
 func (c *Forwarded) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int64(w, &c.From, &c.To)
+	w.Int64(&c.Queue)
+	w.Int64(&c.From, &c.To)
 }
 
 func (c *Leave) code(w *codec.Codec) {
-	codec.Int16(w, &c.Channel)
-	codec.Int32(w, &c.Request)
-	codec.List(w, &c.Seen, func(seen *Seen) {
-		codec.Int32(w, &seen.Consumer)
-		codec.Int64(w, &seen.Number)
+	w.Int16(&c.Channel)
+	w.Int32(&c.Request)
+	w.List(&c.Seen, func(seen *Seen) {
+		w.Int32(&seen.Consumer)
+		w.Int64(&seen.Number)
 	})
 }
 
 func (c *Filed) code(w *codec.Codec) {
-	codec.Int64(w, &c.Hour)
-	codec.Int64(w, &c.Revision)
+	w.Int64(&c.Hour)
+	w.Int64(&c.Revision)
 }
 
 func (c *StartJob) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Bytes(w, &c.Task)
+	w.Int64(&c.Queue)
+	w.Bytes(&c.Task)
 }
 
 func (c *SetJob) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int64(w, &c.Job)
-	codec.Int8(w, &c.State)
+	w.Int64(&c.Queue)
+	w.Int64(&c.Job)
+	w.Int8(&c.State)
 	w.Require(c.State <= JobCancelled)
 }
 
 func (c *Move) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int64(w, &c.Job)
+	w.Int64(&c.Queue)
+	w.Int64(&c.Job)
 	c.From.Code(w)
 	c.To.Code(w)
-	codec.Int64(w, &c.Looked)
+	w.Int64(&c.Looked)
 	c.Stayed.code(w)
-	codec.List(w, &c.Targets, func(t *Target) { t.code(w) })
-	codec.List(w, &c.Parts, func(p *runs.Part) {
+	w.List(&c.Targets, func(t *Target) { t.code(w) })
+	w.List(&c.Parts, func(p *runs.Part) {
 		p.Place.Code(w)
-		codec.Int32(w, &p.Stride, &p.Count, &p.To)
+		w.Int32(&p.Stride, &p.Count, &p.To)
 		w.Require(uint64(p.To) < uint64(len(c.Targets)))
 	})
 }
 
 func (c *TakeBack) code(w *codec.Codec) {
-	codec.Int64(w, &c.Queue)
-	codec.Int64(w, &c.From, &c.To)
+	w.Int64(&c.Queue)
+	w.Int64(&c.From, &c.To)
 }
 
 func (t *Target) code(w *codec.Codec) {
-	codec.List(w, &t.Queues, func(id *ID) { codec.Int64(w, id) })
-	codec.Bool(w, &t.Home, &t.Publish, &t.KeySet)
-	codec.String(w, &t.Exchange, &t.Key)
+	w.List(&t.Queues, func(id *ID) { w.Int64(id) })
+	w.Bool(&t.Home, &t.Publish, &t.KeySet)
+	w.String(&t.Exchange, &t.Key)
 }
 
 func (c *Stayed) code(w *codec.Codec) {
 	for why := range c {
-		codec.Int64(w, &c[why])
+		w.Int64(&c[why])
 	}
 }
 
 func (s *Numbers) code(w *codec.Codec) {
-	codec.List(w, &s.spans, func(one *span) { codec.Int64(w, &one.first, &one.last) })
+	w.List(&s.spans, func(one *span) { w.Int64(&one.first, &one.last) })
 }
 
-func (a *Account) code(w *codec.Codec) { codec.String(w, &a.VHost, &a.User) }
+func (a *Account) code(w *codec.Codec) { w.String(&a.VHost, &a.User) }
 
 // codeAccounts codes each account as its names, the number of counters, and the counters. Counters added by a later version are skipped.
 func codeAccounts(w *codec.Codec, accounts *[]AccountUsage) {
-	codec.List(w, accounts, func(one *AccountUsage) {
+	w.List(accounts, func(one *AccountUsage) {
 		one.Account.code(w)
 		numbers := one.numbers()
 		count := uint8(len(numbers))
-		codec.Int8(w, &count)
+		w.Int8(&count)
 		known := min(int(count), len(numbers))
-		codec.Int64(w, numbers[:known]...)
+		w.Int64(numbers[:known]...)
 		for range int(count) - known {
-			codec.Int64(w, new(int64))
+			w.Int64(new(int64))
 		}
 	})
 }

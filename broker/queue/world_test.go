@@ -82,7 +82,7 @@ func batchOf(from SessionKey, seq uint64, b *Batch) oplog.Batch {
 
 // plain is a message without properties that matter.
 func plain(body string) message.Message {
-	return message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("key"), Body: []byte(body)}
+	return message.Message{Priority: message.NoPriority, RoutingKey: []byte("key"), Body: []byte(body)}
 }
 
 // names gives what the bodies of an effect's messages say in front of a colon.

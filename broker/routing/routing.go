@@ -71,7 +71,7 @@ type Message struct {
 // NewMessage returns a Message for a routing key and properties, which are borrowed.
 func NewMessage(key string, props protocol.Properties) *Message {
 	headers, _ := props.Headers()
-	return &Message{Message: matching.Message{Key: key, Properties: props, Headers: headers}}
+	return &Message{Key: key, Properties: props, Headers: headers}
 }
 
 // Keys returns a message's routing key and the additional ones in the named headers (CC, BCC).

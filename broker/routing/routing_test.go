@@ -80,7 +80,7 @@ func (w *world) route(exchange string, headers protocol.Table, keys ...string) *
 	if x == nil {
 		w.t.Fatalf("there is no exchange %q", exchange)
 	}
-	return Find(w.vhost(), x, &Message{Message: matching.Message{Key: keys[0], Headers: headers.Raw()}, More: keys[1:]})
+	return Find(w.vhost(), x, &Message{Key: keys[0], Headers: headers.Raw(), More: keys[1:]})
 }
 
 // queues gives the names on a route, sorted, those that come twice twice.

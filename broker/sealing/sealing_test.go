@@ -68,7 +68,7 @@ func sealedWith(record []byte) uint32 {
 
 func sampleMessage(i int) *message.Message {
 	return &message.Message{
-		Head: message.Head{Priority: message.NoPriority}, Exchange: []byte("x"), RoutingKey: []byte("key"),
+		Priority: message.NoPriority, Exchange: []byte("x"), RoutingKey: []byte("key"),
 		Props: []byte("\x00\x00"), Body: fmt.Appendf(nil, "a secret body %d", i),
 	}
 }

@@ -156,8 +156,7 @@ func TestAcksTakeEffectWhileTheClientReadsSlowly(t *testing.T) {
 			left int64
 		}{{1, messages}, {3, messages - 1}, {3, messages - 1}, {4, messages - 1}} {
 			p.send(1, &protocol.BasicAck{DeliveryTag: step.tag})
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			if left := int64(n.countsOf("q").Unacked); left != step.left {
 				t.Errorf("after the ack of %d, %d are unacknowledged, want %d", step.tag, left, step.left)
 			}

@@ -176,8 +176,7 @@ func TestADeletionEndsBeforeItsQueueBeginsAnew(t *testing.T) {
 		n.hold()
 		asked := time.Now()
 		p.send(1, &protocol.QueueDelete{Queue: "q"})
-		time.Sleep(1500 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(1500 * time.Millisecond)
 		n.editor.Others = &stuckOthers{}
 		n.lift()
 		if e := want[*protocol.ChannelClose](p); time.Since(asked) >= 6*time.Second || strings.Contains(e.ReplyText, "may still") {

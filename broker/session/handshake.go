@@ -113,7 +113,7 @@ func (r *reader) next() (protocol.Method, error) {
 }
 
 // expect reads the only method that is valid in a state of the handshake.
-func expect[M protocol.Method](r *reader, state string) (M, error) {
+func (r *reader) expect[M protocol.Method](state string) (M, error) {
 	m, err := r.next()
 	wanted, is := m.(M)
 	if err == nil && !is {
@@ -136,7 +136,7 @@ func (r *reader) start() error {
 		VersionMajor: 0, VersionMinor: 9, ServerProperties: protocol.AppendTable(make([]byte, 0, handshakeBytes/2), r.serverProperties()),
 		Mechanisms: r.env.Authority.Mechanisms(r.secured() != nil), Locales: "en_US",
 	})
-	ok, err := expect[*protocol.ConnectionStartOk](r, "starting")
+	ok, err := r.expect[*protocol.ConnectionStartOk]("starting")
 	if err != nil {
 		return err
 	}
@@ -217,7 +217,7 @@ func (r *reader) tune() error {
 	r.write(&protocol.ConnectionTune{
 		ChannelMax: r.env.ChannelMax, FrameMax: r.env.FrameMax, Heartbeat: r.env.Heartbeat,
 	})
-	ok, err := expect[*protocol.ConnectionTuneOk](r, "tuning")
+	ok, err := r.expect[*protocol.ConnectionTuneOk]("tuning")
 	if err != nil {
 		return err
 	}
@@ -249,7 +249,7 @@ func negotiate(name string, client, offered, lowest uint32) *protocol.Error {
 
 // open handles connection.open and enters the vhost.
 func (r *reader) open() error {
-	wish, err := expect[*protocol.ConnectionOpen](r, "opening")
+	wish, err := r.expect[*protocol.ConnectionOpen]("opening")
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ func newMailbox() *mailbox {
 }
 
 func confirmEvent(channel uint16, number uint64) group.Event {
-	return group.Event{Effect: queue.Effect{Kind: queue.Confirm, Channel: channel, Number: number, Count: 1}}
+	return group.Event{Kind: queue.Confirm, Channel: channel, Number: number, Count: 1}
 }
 
 // TestAFullMailboxHoldsItsReaderBack, for each of the reasons, until the writer has taken what is in it or has ended.
@@ -119,7 +119,7 @@ func TestAMailboxPinsFewEntries(t *testing.T) {
 	for range 2 {
 		var posted []group.Event
 		for i := range uint64(3 * copyBehind * each) {
-			posted = append(posted, group.Event{Effect: queue.Effect{Kind: queue.Deliver, Index: i / each}, Data: []byte("record")})
+			posted = append(posted, group.Event{Kind: queue.Deliver, Index: i / each, Data: []byte("record")})
 		}
 		b.postEvents(posted)
 		_, taken := b.take(nil, nil, 0)
@@ -137,7 +137,7 @@ func TestShortDeliveriesCountWithTheirEvents(t *testing.T) {
 	b.init()
 	size := int(reflect.TypeFor[group.Event]().Size())
 	for b.load < loadMax {
-		b.postEvents([]group.Event{{Effect: queue.Effect{Kind: queue.Deliver, Number: uint64(len(b.events))}, Data: make([]byte, 20)}})
+		b.postEvents([]group.Event{{Kind: queue.Deliver, Number: uint64(len(b.events)), Data: make([]byte, 20)}})
 	}
 	_, events := b.take(nil, nil, 0)
 	for i := range events {

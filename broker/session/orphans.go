@@ -15,7 +15,7 @@ func (w *writer) cancelOrphans() {
 	catalog := w.env.Editor.Catalog()
 	for id, c := range w.consumers {
 		if c.attached && !c.gone && !c.getter && catalog.QueueByID(c.queue) == nil {
-			w.cancelled(&group.Event{Effect: queue.Effect{Kind: queue.Cancelled, Consumer: id}, Group: c.group})
+			w.cancelled(&group.Event{Kind: queue.Cancelled, Consumer: id, Group: c.group})
 		}
 	}
 }

@@ -76,8 +76,7 @@ func TestPublishersAreHeldToTheirRate(t *testing.T) {
 				for _, p := range clients {
 					p.flood(1, 4000, size)
 				}
-				time.Sleep(10 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(10 * time.Second)
 				if got := n.ready("q"); !near(got, 1000) {
 					t.Errorf("%d messages in ten seconds", got)
 				}
@@ -88,8 +87,7 @@ func TestPublishersAreHeldToTheirRate(t *testing.T) {
 					t.Errorf("another channel has waited for %v", waited)
 				}
 				n.limitUser(limit, -1)
-				time.Sleep(2 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(2 * time.Second)
 				if got := n.ready("q"); got != 8050 {
 					t.Errorf("%d messages when the limit was lifted", got)
 				}
@@ -109,8 +107,7 @@ func TestDeclarationsAreHeldToTheirRate(t *testing.T) {
 			out = protocol.AppendMethodFrame(out, 1, &protocol.QueueDeclare{Queue: strconv.Itoa(i), NoWait: true})
 		}
 		p.writeLater(out)
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		if got := n.editor.Catalog().VHost("/").QueueCount(); !near(got, 100) {
 			t.Errorf("%d queues in ten seconds", got)
 		}
@@ -169,8 +166,7 @@ func TestDeliveriesAreHeldToTheirRate(t *testing.T) {
 					var got atomic.Int64
 					done := make(chan struct{})
 					go func() { defer close(done); p.deliveries(&got) }()
-					time.Sleep(10 * time.Second)
-					synctest.Wait()
+					synctest.Sleep(10 * time.Second)
 					if n := int(got.Load()); !near(n, 1000) {
 						t.Errorf("%d messages in ten seconds", n)
 					}
@@ -209,8 +205,7 @@ func TestQueuesHaveRatesByPolicy(t *testing.T) {
 		publisher.flood(1, 3000, 10)
 		free := n.pipe(0)
 		free.floodTo("free", 1, 3000, 10)
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		if taken, sent := n.taken(), int(got.Load()); !near(taken, 1000) || !near(sent, 500) || n.ready("free") != 3000 {
 			t.Errorf("%d were published, %d delivered; %d to the other queue", taken, sent, n.ready("free"))
 		}
@@ -266,8 +261,7 @@ func TestWhatIsTooMuchIsRefusedByPolicy(t *testing.T) {
 		}
 		other := n.pipe(0)
 		other.flood(1, 300, 10)
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		if got := n.ready("q"); got != 51+10+300 {
 			t.Errorf("%d messages are in the queue", got)
 		}
@@ -383,8 +377,7 @@ func TestWhoLeavesWaitsForNoQuota(t *testing.T) {
 		p.send(1, &protocol.QueueDeclare{Queue: "q"})
 		want[*protocol.QueueDeclareOk](p)
 		p.flood(1, 20, 10)
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if got := n.ready("q"); got != 1 {
 			t.Errorf("%d messages are taken beyond the quota", got)
 		}

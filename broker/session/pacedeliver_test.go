@@ -59,8 +59,7 @@ func (c pacedCase) run(t *testing.T) {
 		go p.deliveries(&got)
 		synctest.Wait()
 		p.flood(1, all, 10)
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		sent := int(got.Load())
 		if !c.noAck {
 			p.send(1, &protocol.BasicAck{DeliveryTag: uint64(sent), Multiple: true})

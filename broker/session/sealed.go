@@ -44,7 +44,7 @@ func (w *writer) unreadable(c *consumer, e *group.Event, err error) {
 		w.propose(c.group, &queue.Return{Consumer: c.id, From: e.Number, To: e.Number, Cause: queue.CauseUndelivered})
 	case !damaged || e.Stream:
 		c.seen = e.Number - 1
-		w.cancelled(&group.Event{Effect: queue.Effect{Kind: queue.Cancelled, Outcome: queue.Empty, Consumer: c.id}, Group: e.Group})
+		w.cancelled(&group.Event{Kind: queue.Cancelled, Outcome: queue.Empty, Consumer: c.id, Group: e.Group})
 		w.returnUnseen(c)
 	case !e.NoAck:
 		w.propose(c.group, &queue.Settle{Consumer: c.id, From: e.Number, To: e.Number})

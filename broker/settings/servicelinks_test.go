@@ -9,7 +9,7 @@ import (
 func TestServicesOfKubernetesAreNoSettings(t *testing.T) {
 	environ := []string{"WARREN_PROT=1"}
 	for _, service := range []string{"WARREN", "WARREN_METRICS", "RABBITMQ", "RABBITMQ_NODE", "RABBITMQ_DIST"} {
-		for _, link := range strings.Fields("SERVICE_HOST=10.0.0.1 SERVICE_PORT=1 SERVICE_PORT_AMQP=1 PORT=tcp://10.0.0.1:1 PORT_1_TCP=tcp://10.0.0.1:1 PORT_1_TCP_PORT=1") {
+		for link := range strings.FieldsSeq("SERVICE_HOST=10.0.0.1 SERVICE_PORT=1 SERVICE_PORT_AMQP=1 PORT=tcp://10.0.0.1:1 PORT_1_TCP=tcp://10.0.0.1:1 PORT_1_TCP_PORT=1") {
 			environ = append(environ, service+"_"+link)
 		}
 	}

@@ -106,14 +106,14 @@ func (b *Board) Exchange(vhost, name string) *Shared {
 }
 
 // VHostCounts reads the counters of a vhost. Unlike VHost it makes none, which would be sampled from then on.
-func (b *Board) VHostCounts(name string) Counts { return load(b, b.vhosts, name) }
+func (b *Board) VHostCounts(name string) Counts { return b.load(b.vhosts, name) }
 
 // ExchangeCounts is VHostCounts for an exchange.
 func (b *Board) ExchangeCounts(vhost, name string) Counts {
-	return load(b, b.exchanges, [2]string{vhost, name})
+	return b.load(b.exchanges, [2]string{vhost, name})
 }
 
-func load[K comparable](b *Board, m map[K]*Shared, key K) Counts {
+func (b *Board) load[K comparable](m map[K]*Shared, key K) Counts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if s := m[key]; s != nil {
@@ -150,7 +150,7 @@ func (c *Counts) Add(more Counts) {
 }
 
 // copyOf returns a copy of one of the maps. Going through a large one under the lock would hold up logins and publishers.
-func copyOf[K comparable](b *Board, m map[K]*Shared) map[K]*Shared {
+func (b *Board) copyOf[K comparable](m map[K]*Shared) map[K]*Shared {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return maps.Clone(m)
@@ -158,26 +158,26 @@ func copyOf[K comparable](b *Board, m map[K]*Shared) map[K]*Shared {
 
 // Exchanges visits the counts of all exchanges.
 func (b *Board) Exchanges(visit func(vhost, name string, c Counts)) {
-	for key, s := range copyOf(b, b.exchanges) {
+	for key, s := range b.copyOf(b.exchanges) {
 		visit(key[0], key[1], s.Load())
 	}
 }
 
 // VHosts visits the counts of all vhosts.
 func (b *Board) VHosts(visit func(name string, c Counts)) {
-	for name, s := range copyOf(b, b.vhosts) {
+	for name, s := range b.copyOf(b.vhosts) {
 		visit(name, s.Load())
 	}
 }
 
 // Prune drops the counters of deleted vhosts and exchanges. exists is asked about a vhost with isVHost set and an empty exchange name.
 func (b *Board) Prune(exists func(vhost, exchange string, isVHost bool) bool) {
-	prune(b, b.vhosts, func(name string) bool { return exists(name, "", true) }, b.gone.Add)
-	prune(b, b.exchanges, func(key [2]string) bool { return exists(key[0], key[1], false) }, func(Counts) {})
+	b.prune(b.vhosts, func(name string) bool { return exists(name, "", true) }, b.gone.Add)
+	b.prune(b.exchanges, func(key [2]string) bool { return exists(key[0], key[1], false) }, func(Counts) {})
 }
 
-func prune[K comparable](b *Board, m map[K]*Shared, exists func(K) bool, dropped func(Counts)) {
-	for key := range copyOf(b, m) {
+func (b *Board) prune[K comparable](m map[K]*Shared, exists func(K) bool, dropped func(Counts)) {
+	for key := range b.copyOf(m) {
 		if exists(key) {
 			continue
 		}

@@ -25,8 +25,7 @@ func fromJSON(t testing.TB, text string) any {
 
 // text is what a refusal says, "" for none.
 func text(err error) string {
-	var refusal *protocol.Error
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*protocol.Error](err); ok {
 		return refusal.Text
 	}
 	if err != nil {

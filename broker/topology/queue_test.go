@@ -2,6 +2,7 @@ package topology
 
 import (
 	"fmt"
+	maps0 "maps"
 	"strings"
 	"testing"
 
@@ -133,9 +134,7 @@ func TestArguments(t *testing.T) {
 	merge := func(maps ...map[any]string) map[any]string {
 		all := map[any]string{}
 		for _, m := range maps {
-			for k, v := range m {
-				all[k] = v
-			}
+			maps0.Copy(all, m)
 		}
 		return all
 	}

@@ -27,7 +27,7 @@ func hashing(t *testing.T, kind string, change ...func(*Options)) *world {
 	w.exchange("x", kind, func(d *ExchangeDeclaration) { d.Durable = true })
 	w.exchange("c", "fanout", func(d *ExchangeDeclaration) { d.Durable = true })
 	w.bind(toX("x", "c", "2"))
-	for _, name := range strings.Fields("d a c b") {
+	for name := range strings.FieldsSeq("d a c b") {
 		w.queue(name)
 		w.bind(to("x", name, "3"))
 	}

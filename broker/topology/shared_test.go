@@ -202,7 +202,7 @@ func TestTwoNodesTakeTheLastBindingsAtOnce(t *testing.T) {
 			w.queue("a")
 			w.queue("b")
 			w.bind(toX("before", "x", ""), to("x", "a", ""), to("x", "b", ""))
-			node := &overtaken{elsewhere: elsewhere{Memory: w.memory}, first: func() { take(w, "a") }}
+			node := &overtaken{Memory: w.memory, first: func() { take(w, "a") }}
 			take(&world{t: t, memory: w.memory, Editor: openBeside(t, node)}, "b")
 			if v := w.vhost(); v.Exchange("x") != nil || v.Exchange("before") != nil {
 				t.Errorf("an exchange has stayed: %s", names(w.Catalog()))
@@ -246,7 +246,7 @@ func TestTwoNodesTakeTheLastPlaceAtOnce(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			w := newWorld(t)
-			node := &overtaken{elsewhere: elsewhere{Memory: w.memory}}
+			node := &overtaken{Memory: w.memory}
 			later := &world{t: t, memory: w.memory, Editor: openBeside(t, node)}
 			scene.limit(later)
 			node.first = func() { w.must(scene.make(w, "a")) }

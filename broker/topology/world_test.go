@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,10 +33,8 @@ func (a *actor) AuthorizeTopic(_ *Catalog, vhost string, o Operation, exchange, 
 
 func (a *actor) judge(what string) *protocol.Error {
 	a.asked = append(a.asked, what)
-	for _, no := range a.no {
-		if no == what {
-			return protocol.AccessRefused("no %s", what)
-		}
+	if slices.Contains(a.no, what) {
+		return protocol.AccessRefused("no %s", what)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ type Row struct {
 // Group sets the grouping from a comma-separated list of names.
 func (q *Query) Group(by string) error {
 	q.ByVHost, q.ByUser, q.ByHour = false, false, false
-	for _, name := range strings.Split(by, ",") {
+	for name := range strings.SplitSeq(by, ",") {
 		switch strings.TrimSpace(name) {
 		case "vhost":
 			q.ByVHost = true

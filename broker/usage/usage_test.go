@@ -41,7 +41,7 @@ func TestConnectionsPayForTheirTime(t *testing.T) {
 func hourOf(hour int64, accounts int, n int64) *queue.HourUsage {
 	h := &queue.HourUsage{Hour: hour}
 	for i := range accounts {
-		h.Accounts = append(h.Accounts, queue.AccountUsage{Account: queue.Account{VHost: "v", User: fmt.Sprintf("u%05d", i)}, Usage: queue.Usage{Published: n}})
+		h.Accounts = append(h.Accounts, queue.AccountUsage{VHost: "v", User: fmt.Sprintf("u%05d", i), Published: n})
 	}
 	return h
 }

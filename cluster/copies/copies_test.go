@@ -167,9 +167,7 @@ func (n *node) Term(id uint64) (uint64, error) {
 
 // Search implements Member.
 func (n *node) Search(_ []uint64, done func()) {
-	for id, damage := range n.hidden {
-		n.served[id] = damage
-	}
+	maps.Copy(n.served, n.hidden)
 	n.hidden = nil
 	done()
 }

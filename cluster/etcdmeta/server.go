@@ -292,7 +292,7 @@ func (t *EmbedTLS) bypassFiles(c *embed.Config) {
 
 func urls(list string) ([]url.URL, error) {
 	var all []url.URL
-	for _, one := range strings.Split(list, ",") {
+	for one := range strings.SplitSeq(list, ",") {
 		u, err := url.Parse(one)
 		if err != nil {
 			return nil, fmt.Errorf("address of the embedded etcd: %w", err)

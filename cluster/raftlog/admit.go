@@ -7,7 +7,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // msgNoMember notifies another node that it was removed from the group. A member that was away during its removal would not learn of it
@@ -91,7 +90,7 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 			m.time.hear(int64(message.GetRejectHint()))
 		}
 		if m.log.blank() { // it lacks entries that the leader may think it has
-			message.Commit = proto.Uint64(min(message.GetCommit(), m.log.last))
+			message.Commit = new(min(message.GetCommit(), m.log.last))
 		} else if message.GetCommit() > m.log.last {
 			m.reportStaleCopy(from, message.GetCommit())
 			return false
@@ -162,7 +161,7 @@ func (m *member) notifyNonMember(r *round, node uint64) {
 	if isMember(m.log.conf, node) || !isMember(m.log.conf, m.host.Node) || now.Lead == raft.None {
 		return
 	}
-	r.send(m, &raftpb.Message{Type: msgNoMember.Enum(), From: &m.host.Node, To: &node, Term: proto.Uint64(now.GetTerm())})
+	r.send(m, &raftpb.Message{Type: msgNoMember.Enum(), From: &m.host.Node, To: &node, Term: new(now.GetTerm())})
 }
 
 // dismiss records that the group has removed this node, so it stops campaigning. If a leader sends it something, it is a member again.

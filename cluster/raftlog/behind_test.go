@@ -79,7 +79,7 @@ func TestWhatComesLateDoesNotCountAgain(t *testing.T) {
 	a := s.actors[3]
 	last := uint64(0)
 	hand := func(m *raftpb.Message, commit uint64) {
-		m.Commit = proto.Uint64(commit)
+		m.Commit = new(commit)
 		a.host.Receive(1, encoded(m))
 	}
 	for _, m := range late {

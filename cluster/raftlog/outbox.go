@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -56,8 +57,8 @@ func (o *outbox) add(of address, message *raftpb.Message) {
 
 // packetFor returns a node's last packet of a kind, or a new one if that has no room.
 func (o *outbox) packetFor(to uint64, urgent bool, size int) *packet {
-	for i := len(o.packets) - 1; i >= 0; i-- {
-		if p := o.packets[i]; p.to == to && p.urgent == urgent {
+	for _, p := range slices.Backward(o.packets) {
+		if p.to == to && p.urgent == urgent {
 			if p.bytes+size <= packetMax {
 				return p
 			}

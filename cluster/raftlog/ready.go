@@ -1,6 +1,8 @@
 package raftlog
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -202,9 +204,9 @@ func (m *member) appendEntries(b *store.Batch, list []*raftpb.Entry) {
 
 // followTime updates the log time from the newest entry that has a time. A leader's first entry and membership changes have none.
 func (m *member) followTime(list []*raftpb.Entry) {
-	for i := len(list) - 1; i >= 0; i-- {
-		if list[i].GetType() == raftpb.EntryNormal && len(list[i].GetData()) > 0 {
-			m.time.follow(list[i].GetData())
+	for _, e := range slices.Backward(list) {
+		if e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0 {
+			m.time.follow(e.GetData())
 			return
 		}
 	}

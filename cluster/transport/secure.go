@@ -73,7 +73,7 @@ func (s *secured) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 		return nil, nil, fmt.Errorf("transport: a connection that does not say what it is for")
 	}
 	return conn, credentials.TLSInfo{
-		State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
+		State: state, SecurityLevel: credentials.PrivacyAndIntegrity,
 	}, nil
 }
 

@@ -20,7 +20,7 @@ type hosted struct {
 }
 
 func startHosted(t *testing.T) *hosted {
-	h := &hosted{trio: trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3), enter: map[int][]string{}, lease: "10s"}, lan: newLAN(t, 3)}
+	h := &hosted{t: t, dir: t.TempDir(), nodes: make([]*process, 3), enter: map[int][]string{}, lease: "10s", lan: newLAN(t, 3)}
 	for i, host := range h.lan.hosts {
 		h.ports = append(h.ports, host.addr+":5672", host.addr+":25672", host.addr+":2379", host.addr+":2380")
 		h.enter[i] = append(host.enter(), "env", "WARREN_LOOPBACK_USERS=none", "HTTPS_PROXY=http://"+host.addr+":3128") // nodes ignore it, and nothing listens there

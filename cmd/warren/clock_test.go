@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -171,9 +172,7 @@ func (b *timed) waiting() {
 	b.must(b.ch.QueueBind("later", "", "delayed", false, nil))
 	toDead := func(kind string, more amqp.Table) amqp.Table {
 		t := amqp.Table{"x-queue-type": kind, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
-		for key, value := range more {
-			t[key] = value
-		}
+		maps.Copy(t, more)
 		return t
 	}
 	for _, kind := range []string{"classic", "quorum"} {

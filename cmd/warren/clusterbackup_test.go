@@ -123,7 +123,7 @@ func TestABackupOfAClusterUnderLoad(t *testing.T) {
 		stillThere(t, p)
 		p.stop()
 	}
-	g := &growing{trio: trio{t: t, dir: t.TempDir()}, watch: newWatch()}
+	g := &growing{t: t, dir: t.TempDir(), watch: newWatch()}
 	g.hold(3)
 	command(t, "restore", files[0], filepath.Join(g.dir, "n1"))
 	for range 3 {

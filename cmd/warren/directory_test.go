@@ -98,7 +98,7 @@ func TestABrokerDoesNotBeginAnewOverItsData(t *testing.T) {
 
 // TestANodesDirectoryKeepsItsPlace: one of a cluster is not started alone, where all its queues would count as deleted, nor as another node.
 func TestANodesDirectoryKeepsItsPlace(t *testing.T) {
-	g := &growing{trio: trio{t: t, dir: t.TempDir(), nodes: make([]*process, 1)}}
+	g := &growing{t: t, dir: t.TempDir(), nodes: make([]*process, 1)}
 	g.hold(1)
 	g.join(0)
 	g.begin(0)

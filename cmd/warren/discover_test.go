@@ -16,7 +16,7 @@ type listed struct {
 }
 
 func listNodes(t *testing.T, nodes int) *listed {
-	l := &listed{trio: trio{t: t, dir: t.TempDir(), nodes: make([]*process, nodes), ports: freePorts(t, nodes+1)}}
+	l := &listed{t: t, dir: t.TempDir(), nodes: make([]*process, nodes), ports: freePorts(t, nodes+1)}
 	_, l.port, _ = net.SplitHostPort(l.ports[nodes])
 	probe, err := net.Listen("tcp", "127.0.0.11:0")
 	if err != nil {

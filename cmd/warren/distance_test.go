@@ -94,7 +94,7 @@ type zones struct {
 }
 
 func startZones(t *testing.T) *zones {
-	z := &zones{trio: trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3), enter: map[int][]string{}}, lan: newLAN(t, 3)}
+	z := &zones{t: t, dir: t.TempDir(), nodes: make([]*process, 3), enter: map[int][]string{}, lan: newLAN(t, 3)}
 	for i, h := range z.lan.hosts {
 		h.far(*zonesTrip / 4) // it is a host's way to the others, and there are two on each way
 		z.ports = append(z.ports, h.addr+":5672", h.addr+":25672", h.addr+":2379", h.addr+":2380")

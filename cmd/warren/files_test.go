@@ -45,7 +45,7 @@ func TestMoreConnectionsThanFilesAtEtcdsPeerPort(t *testing.T) {
 
 // shortOfFiles starts a node that may open 256 files, and gives the address of one of its flags.
 func shortOfFiles(t *testing.T, flag string) (*process, string) {
-	g := &growing{trio: trio{t: t, dir: t.TempDir(), nodes: make([]*process, 1)}}
+	g := &growing{t: t, dir: t.TempDir(), nodes: make([]*process, 1)}
 	g.hold(1)
 	g.join(0)
 	g.begin(0)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,9 +26,7 @@ func TestGreeting(t *testing.T) {
 		{map[string]string{"ephemeral": "true"}, "in memory only", dir},
 	} {
 		flags := map[string]string{"data_dir": dir, "listen": "127.0.0.1:0", "management_listen": "127.0.0.1:0"}
-		for key, value := range c.flags {
-			flags[key] = value
-		}
+		maps.Copy(flags, c.flags)
 		values, err := settings.Load(settings.Sources{Flags: flags})
 		if err != nil {
 			t.Fatal(err)

@@ -84,7 +84,7 @@ func (g *growing) remove() {
 // three again, while clients publish with confirms and consume with acknowledgements. What was confirmed is there, what was
 // settled does not come back, each producer's messages are in order.
 func TestABrokerBecomesAClusterAndShrinks(t *testing.T) {
-	g := &growing{trio: trio{t: t, dir: t.TempDir()}, watch: newWatch()}
+	g := &growing{t: t, dir: t.TempDir(), watch: newWatch()}
 	g.hold(5)
 	g.alone()
 	g.load(t, func() string { return g.ports[0] })

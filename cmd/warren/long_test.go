@@ -19,7 +19,7 @@ func publishLong(t *testing.T, dir string) (p *process, bodies []string) {
 	if _, err := ch.QueueDeclare("q", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
-	for _, letter := range strings.Split("abcdefg", "") {
+	for letter := range strings.SplitSeq("abcdefg", "") {
 		bodies = append(bodies, strings.Repeat(letter, longBody), letter)
 		publish(t, ch, "q", bodies[len(bodies)-2])
 		publish(t, ch, "q", letter)

@@ -24,7 +24,7 @@ const fourth = 3
 
 func startLosing(t *testing.T) *losing {
 	t.Helper()
-	l := &losing{trio: trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3)}}
+	l := &losing{t: t, dir: t.TempDir(), nodes: make([]*process, 3)}
 	l.hold(7)
 	at := l.ports[portsOfNode*fourth:]
 	l.front = launch(t, l.dir, "--node-name", "n4", "--data-dir", filepath.Join(l.dir, "n4"), "--listen", at[0], "--cluster-listen", at[1],

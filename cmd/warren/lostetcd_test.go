@@ -13,7 +13,7 @@ import (
 func TestOneOfThreeGoesOn(t *testing.T) {
 	const queues = 6
 	c := startTrio(t)
-	l := &losing{trio: trio{t: t, dir: c.dir, ports: c.ports, nodes: c.nodes}}
+	l := &losing{t: t, dir: c.dir, ports: c.ports, nodes: c.nodes}
 	l.front = c.nodes[0]
 	l.ch = l.confirms()
 	l.fill(queues, 3)

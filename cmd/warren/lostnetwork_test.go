@@ -54,7 +54,7 @@ func TestGivenUpWhileTheyLive(t *testing.T) {
 	const queues = 6
 	n := startNetwork(t)
 	t.Cleanup(n.tell)
-	l := &losing{trio: trio{t: t, dir: n.dir, ports: n.ports, nodes: n.nodes}, front: n.front}
+	l := &losing{t: t, dir: n.dir, ports: n.ports, nodes: n.nodes, front: n.front}
 	l.ch = l.confirms()
 	l.fill(queues, 3)
 	theirs := n.nodes[1].dial()

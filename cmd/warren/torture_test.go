@@ -56,7 +56,7 @@ type habits struct {
 }
 
 func newVictim(name string) *victim {
-	return &victim{name: name, fate: map[uint64]fate{}, high: map[uint64]uint64{}, patience: patience, habits: habits{prefetch: torturePrefetch, ackEvery: 7, askEvery: 70}}
+	return &victim{name: name, fate: map[uint64]fate{}, high: map[uint64]uint64{}, patience: patience, prefetch: torturePrefetch, ackEvery: 7, askEvery: 70}
 }
 
 // add sums up what went wrong.

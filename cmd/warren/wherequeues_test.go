@@ -8,7 +8,7 @@ import (
 
 // TestWhereNewQueuesGo in five nodes: a stream to all of them, and a queue to the leader that its declaration names.
 func TestWhereNewQueuesGo(t *testing.T) {
-	g := &growing{trio: trio{t: t, dir: t.TempDir()}}
+	g := &growing{t: t, dir: t.TempDir()}
 	g.hold(5)
 	for range 5 {
 		g.add()

@@ -133,7 +133,7 @@ func listOf(value any) []string {
 // locate parses a location: cluster:ID/vhost:VHOST/queue:NAME, or exchange:NAME with routing-key:KEY. Omitted parts other than the cluster match anything.
 func (s *Server) locate(location string) (where string, ours bool) {
 	parts := map[string]string{}
-	for _, part := range strings.Split(location, "/") {
+	for part := range strings.SplitSeq(location, "/") {
 		if name, value, found := strings.Cut(part, ":"); found {
 			parts[name] = value
 		}

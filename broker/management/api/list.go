@@ -127,7 +127,7 @@ func readColumns(query url.Values) (columns [][]string) {
 	if !query.Has("columns") {
 		return nil
 	}
-	for _, column := range strings.Split(query.Get("columns"), ",") {
+	for column := range strings.SplitSeq(query.Get("columns"), ",") {
 		columns = append(columns, strings.Split(column, "."))
 	}
 	return columns

@@ -198,7 +198,7 @@ func describe(r *Route) Object {
 		o["security"] = []Object{{"basic": []any{}}}
 	}
 	parameters := []Object{}
-	for _, s := range strings.Split(r.Path, "/") {
+	for s := range strings.SplitSeq(r.Path, "/") {
 		if name, isVariable := strings.CutPrefix(s, "{"); isVariable {
 			parameters = append(parameters, Object{
 				"name": strings.TrimSuffix(name, "}"), "in": "path", "required": true, "schema": Object{"type": "string"},

@@ -128,7 +128,7 @@ func (q *request) checkProtocols() (*api.Answer, error) {
 			open = append(open, l.Protocol)
 		}
 	}
-	for _, name := range strings.Split(q.Values["protocols"], ",") {
+	for name := range strings.SplitSeq(q.Values["protocols"], ",") {
 		if name = api.Protocol(name); !slices.Contains(open, name) {
 			absent = append(absent, name)
 		}

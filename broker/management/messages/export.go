@@ -54,7 +54,7 @@ func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 		return nil, err
 	}
 	query := q.HTTP.URL.Query()
-	asked := exportAsked{browseAsked: browseAsked{Queue: one.ID, Match: query.Get("match")}}
+	asked := exportAsked{Queue: one.ID, Match: query.Get("match")}
 	asked.NoBCC = !q.Principal.IsOperator() && !q.Principal.HasTag(q.Catalog, "administrator")
 	if query.Has("messages") { // an empty list is an error, not the whole queue
 		asked.Messages = strings.Split(query.Get("messages"), ",")

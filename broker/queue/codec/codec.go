@@ -1,7 +1,7 @@
 // Package codec encodes single fields in commands and snapshots. Integers are little-endian; strings, lists and maps have a 4-byte length
 // prefix. It uses no reflection.
 //
-//  1. A type lists its fields once, in a function that passes their addresses to this package in encoding order.
+//  1. A type lists its fields once, in a function that passes their addresses to a Codec in encoding order.
 //  2. Called with a Writer, that function appends the fields and changes none; called with a Reader, it fills them.
 //  3. After reading, the caller checks Codec.Bad once, at the end.
 package codec
@@ -54,7 +54,7 @@ func (c *Codec) Put(data []byte) {
 }
 
 // Int8 codes an integer in one byte.
-func Int8[T ~uint8](c *Codec, v *T) {
+func (c *Codec) Int8[T ~uint8](v *T) {
 	if !c.Reading {
 		c.Data = append(c.Data, byte(*v))
 	} else if b := c.Take(1); b != nil {
@@ -63,7 +63,7 @@ func Int8[T ~uint8](c *Codec, v *T) {
 }
 
 // Int16 codes an integer in 2 bytes.
-func Int16(c *Codec, v *uint16) {
+func (c *Codec) Int16(v *uint16) {
 	if !c.Reading {
 		c.Data = binary.LittleEndian.AppendUint16(c.Data, *v)
 	} else if b := c.Take(2); b != nil {
@@ -72,7 +72,7 @@ func Int16(c *Codec, v *uint16) {
 }
 
 // Int32 codes integers that are not negative in 4 bytes each.
-func Int32[T ~uint32 | ~int](c *Codec, values ...*T) {
+func (c *Codec) Int32[T ~uint32 | ~int](values ...*T) {
 	for _, v := range values {
 		if !c.Reading {
 			c.Data = binary.LittleEndian.AppendUint32(c.Data, uint32(*v))
@@ -84,7 +84,7 @@ func Int32[T ~uint32 | ~int](c *Codec, values ...*T) {
 }
 
 // Int64 codes integers in 8 bytes each.
-func Int64[T ~uint64 | ~int64](c *Codec, values ...*T) {
+func (c *Codec) Int64[T ~uint64 | ~int64](values ...*T) {
 	for _, v := range values {
 		if !c.Reading {
 			c.Data = binary.LittleEndian.AppendUint64(c.Data, uint64(*v))
@@ -95,30 +95,30 @@ func Int64[T ~uint64 | ~int64](c *Codec, values ...*T) {
 }
 
 // Bool codes booleans in one byte each. Whatever is not 0 is read as true.
-func Bool(c *Codec, values ...*bool) {
+func (c *Codec) Bool(values ...*bool) {
 	for _, v := range values {
 		var b uint8
 		if *v {
 			b = 1
 		}
-		if Int8(c, &b); c.Reading {
+		if c.Int8(&b); c.Reading {
 			*v = b != 0
 		}
 	}
 }
 
 // Count codes a length. When writing it returns n; when reading it returns the decoded length, or 0 on failure.
-func Count(c *Codec, n int) int {
-	if Int32(c, &n); c.Reading && c.Bad {
+func (c *Codec) Count(n int) int {
+	if c.Int32(&n); c.Reading && c.Bad {
 		return 0
 	}
 	return n
 }
 
 // String codes strings.
-func String(c *Codec, values ...*string) {
+func (c *Codec) String(values ...*string) {
 	for _, v := range values {
-		if n := Count(c, len(*v)); c.Reading {
+		if n := c.Count(len(*v)); c.Reading {
 			*v = string(c.Take(n))
 		} else {
 			c.Data = append(c.Data, *v...)
@@ -127,8 +127,8 @@ func String(c *Codec, values ...*string) {
 }
 
 // Bytes codes bytes like a string. What is read is a copy, nil if it is empty.
-func Bytes(c *Codec, v *[]byte) {
-	if n := Count(c, len(*v)); c.Reading {
+func (c *Codec) Bytes(v *[]byte) {
+	if n := c.Count(len(*v)); c.Reading {
 		*v = append([]byte(nil), c.Take(n)...)
 	} else {
 		c.Put(*v)
@@ -136,8 +136,8 @@ func Bytes(c *Codec, v *[]byte) {
 }
 
 // List codes a list, which must be empty before it is read. It grows item by item, so a corrupt count allocates nothing.
-func List[T any](c *Codec, list *[]T, item func(*T)) {
-	for i := range Count(c, len(*list)) {
+func (c *Codec) List[T any](list *[]T, item func(*T)) {
+	for i := range c.Count(len(*list)) {
 		if c.Reading {
 			if c.Bad {
 				return
@@ -150,8 +150,8 @@ func List[T any](c *Codec, list *[]T, item func(*T)) {
 }
 
 // Map codes a map in key order. A nil map stays nil if there is nothing to read into it.
-func Map[M ~map[K]V, K comparable, V any](c *Codec, m *M, order func(a, b K) int, pair func(*K, *V)) {
-	n := Count(c, len(*m))
+func (c *Codec) Map[M ~map[K]V, K comparable, V any](m *M, order func(a, b K) int, pair func(*K, *V)) {
+	n := c.Count(len(*m))
 	if n == 0 {
 		return // the common case: most maps of most queues are empty
 	}
@@ -172,9 +172,9 @@ func Map[M ~map[K]V, K comparable, V any](c *Codec, m *M, order func(a, b K) int
 }
 
 // Optional codes whether a pointer is set, and then what it points to.
-func Optional[T any](c *Codec, p **T, fields func(*T)) {
+func (c *Codec) Optional[T any](p **T, fields func(*T)) {
 	set := *p != nil
-	if Bool(c, &set); set {
+	if c.Bool(&set); set {
 		fields(Made(p))
 	}
 }

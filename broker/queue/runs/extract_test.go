@@ -43,7 +43,7 @@ func TestNewMessagesStayBehindWhenTheNewestWereExtracted(t *testing.T) {
 		l.push(one(i))
 	}
 	l.take(1)
-	l.extract([]Part{{Place: Place{Index: newest}, Stride: 40, Count: 1}}, func(Run, uint32) {})
+	l.extract([]Part{{Index: newest, Stride: 40, Count: 1}}, func(Run, uint32) {})
 	l.push(one(newest + 1))
 	if got := collect(l.Each); !slices.IsSortedFunc(got, placed) {
 		t.Error("a new message has overtaken others")

@@ -24,13 +24,13 @@ func (k *Keys) Code(c *codec.Codec, cache bool) {
 	if len(order) <= sortedMax {
 		slices.SortFunc(order, func(a, b int32) int { return bytes.Compare(k.textOf(int(a)), k.textOf(int(b))) })
 	}
-	codec.List(c, &order, func(i *int32) {
+	c.List(&order, func(i *int32) {
 		holders := int(k.list[*i].holders)
 		k.writeText(c, int(*i))
-		codec.Int32(c, &holders)
-		codec.Int64(c, &k.list[*i].until)
+		c.Int32(&holders)
+		c.Int64(&k.list[*i].until)
 	})
-	codec.Count(c, k.holding)
+	c.Count(k.holding)
 	for _, h := range k.holders {
 		if at := h.place(); h.key != removed {
 			at.Code(c)
@@ -41,7 +41,7 @@ func (k *Keys) Code(c *codec.Codec, cache bool) {
 	if cache {
 		ages = k.order()
 	}
-	codec.List(c, &ages, func(i *int32) { k.writeText(c, int(*i)) })
+	c.List(&ages, func(i *int32) { k.writeText(c, int(*i)) })
 }
 
 // order returns the positions of the keys in an order that is the same on all members, also on one that was restored from a sorted
@@ -64,20 +64,20 @@ func (k *Keys) order() []int32 {
 
 func (k *Keys) writeText(c *codec.Codec, i int) {
 	text := k.textOf(i)
-	codec.Bytes(c, &text)
+	c.Bytes(&text)
 }
 
-func readText(c *codec.Codec) []byte { return c.Take(codec.Count(c, 0)) }
+func readText(c *codec.Codec) []byte { return c.Take(c.Count(0)) }
 
 func (k *Keys) isAt(i int, text []byte) bool {
 	return i < len(k.list) && bytes.Equal(k.textOf(i), text)
 }
 
 func (k *Keys) readKeys(c *codec.Codec, cache bool) {
-	for n := codec.Count(c, 0); n > 0 && !c.Bad; n-- {
+	for n := c.Count(0); n > 0 && !c.Bad; n-- {
 		text, holders, until := readText(c), 0, int64(0)
-		codec.Int32(c, &holders)
-		codec.Int64(c, &until)
+		c.Int32(&holders)
+		c.Int64(&until)
 		if c.Require((holders == 0) == cache && holders <= math.MaxInt32 && !k.Has(text)); !c.Bad {
 			i := k.add(text, until)
 			k.list[i].holders = int32(holders)
@@ -87,7 +87,7 @@ func (k *Keys) readKeys(c *codec.Codec, cache bool) {
 
 func (k *Keys) readHolders(c *codec.Codec) {
 	held, i := make([]int32, len(k.list)), -1
-	for n := codec.Count(c, 0); n > 0 && !c.Bad; n-- {
+	for n := c.Count(0); n > 0 && !c.Bad; n-- {
 		var at Place
 		at.Code(c)
 		if text := readText(c); k.isAt(i+1, text) { // as a rule, in a set that is not sorted
@@ -105,7 +105,7 @@ func (k *Keys) readHolders(c *codec.Codec) {
 // readAges puts the cached keys into the order of their age, unless they are in it.
 func (k *Keys) readAges(c *codec.Codec) {
 	inOrder := true
-	for next, n := 0, codec.Count(c, 0); next < n && !c.Bad; next++ {
+	for next, n := 0, c.Count(0); next < n && !c.Bad; next++ {
 		text := readText(c)
 		if inOrder = inOrder && k.isAt(next, text); inOrder {
 			continue

@@ -40,16 +40,16 @@ type keyState struct {
 }
 
 func (m *keyMaps) code(c *codec.Codec) *codec.Codec {
-	codec.Map(c, &m.keys, func(a, b string) int { return bytes.Compare([]byte(a), []byte(b)) }, func(key *string, s *keyState) {
-		codec.String(c, key)
-		codec.Int32(c, &s.holders)
-		codec.Int64(c, &s.until)
+	c.Map(&m.keys, func(a, b string) int { return bytes.Compare([]byte(a), []byte(b)) }, func(key *string, s *keyState) {
+		c.String(key)
+		c.Int32(&s.holders)
+		c.Int64(&s.until)
 	})
-	codec.Map(c, &m.places, Place.Compare, func(at *Place, key *string) {
+	c.Map(&m.places, Place.Compare, func(at *Place, key *string) {
 		at.Code(c)
-		codec.String(c, key)
+		c.String(key)
 	})
-	codec.List(c, &m.ages, func(key *string) { codec.String(c, key) })
+	c.List(&m.ages, func(key *string) { c.String(key) })
 	return c
 }
 

@@ -14,7 +14,7 @@ type stamp int64
 
 func (s stamp) Like(other stamp) bool { return s == other }
 
-func (s *stamp) code(w *codec.Codec) { codec.Int64(w, s) }
+func (s *stamp) code(w *codec.Codec) { w.Int64(s) }
 
 func codeStamped(w *codec.Codec, l *Ledger[stamp], paged bool) *codec.Codec {
 	l.Code(w, paged, func(n *Noted[stamp]) {

@@ -11,8 +11,8 @@ import (
 
 // Code writes or reads a place.
 func (p *Place) Code(w *codec.Codec) {
-	codec.Int64(w, &p.Index)
-	codec.Int32(w, &p.Offset)
+	w.Int64(&p.Index)
+	w.Int32(&p.Offset)
 }
 
 // Code writes or reads a run, as a block of one.
@@ -43,14 +43,14 @@ func codeRuns(w *codec.Codec, list *[]Run, consumed int) {
 
 func (b *block) code(w *codec.Codec) {
 	if b.codeHead(w) {
-		codec.Bytes(w, &b.data)
+		w.Bytes(&b.data)
 	}
 }
 
 // codeHead reports whether the block's data follow.
 func (b *block) codeHead(w *codec.Codec) bool {
-	if codec.Int32(w, &b.runs); b.runs > 0 {
-		codec.Int64(w, &b.first, &b.last)
+	if w.Int32(&b.runs); b.runs > 0 {
+		w.Int64(&b.first, &b.last)
 	}
 	return b.runs > 0
 }
@@ -58,7 +58,7 @@ func (b *block) codeHead(w *codec.Codec) bool {
 // Code writes the lanes, or reads them into new ones with as many priorities.
 func (l *Lanes) Code(w *codec.Codec) {
 	for i := range l.filled {
-		codec.Int64(w, &l.filled[i])
+		w.Int64(&l.filled[i])
 	}
 	for p := range l.List {
 		if l.filled[p>>6]&(1<<(p&63)) != 0 {
@@ -69,7 +69,7 @@ func (l *Lanes) Code(w *codec.Codec) {
 
 func (l *Lane) code(w *codec.Codec) {
 	codeRuns(w, &l.head, l.at)
-	codec.List(w, &l.blocks, func(b *block) { b.code(w) })
+	w.List(&l.blocks, func(b *block) { b.code(w) })
 	codeRuns(w, &l.tail, 0)
 	if w.Reading && !w.Bad {
 		l.Each(addTo(&l.Count, &l.Bytes))
@@ -81,7 +81,7 @@ func (t *Returns) Code(w *codec.Codec) {
 	if w.Reading {
 		var b block
 		if b.codeHead(w) {
-			b.data = w.Take(codec.Count(w, 0))
+			b.data = w.Take(w.Count(0))
 		}
 		if !w.Bad {
 			b.within(0, math.MaxUint64, func(r *Run) { t.putLast(*r) })
@@ -90,7 +90,7 @@ func (t *Returns) Code(w *codec.Codec) {
 	}
 	size := 0 // the block may be too large to keep, so it is encoded twice
 	if b := t.encode(func(data []byte) { size += len(data) }); b.codeHead(w) {
-		codec.Count(w, size)
+		w.Count(size)
 		t.encode(w.Put)
 	}
 }
@@ -121,10 +121,10 @@ func (l *Ledger[N]) Code(w *codec.Codec, paged bool, item func(*Noted[N]), note 
 		n = inPages
 	}
 	one := func(c *Chunk[N]) {
-		codec.Int64(w, &c.First, &c.Open)
+		w.Int64(&c.First, &c.Open)
 		item(&c.Item)
 	}
-	switch n = codec.Count(w, n); {
+	switch n = w.Count(n); {
 	case n == inPages && paged:
 		l.codePages(w, (chunks+pageRuns-1)/pageRuns, note)
 	case !w.Reading:
@@ -139,7 +139,7 @@ func (l *Ledger[N]) Code(w *codec.Codec, paged bool, item func(*Noted[N]), note 
 }
 
 func (l *Ledger[N]) codePages(w *codec.Codec, pages int, note func(*N, *codec.Codec)) {
-	if pages = codec.Count(w, pages); !w.Reading {
+	if pages = w.Count(pages); !w.Reading {
 		packChunks(l.Each, func(_ uint64, p *packedChunks[N]) { p.code(w, note) })
 		return
 	}
@@ -153,9 +153,9 @@ func (l *Ledger[N]) codePages(w *codec.Codec, pages int, note func(*N, *codec.Co
 
 func (p *packedChunks[N]) code(w *codec.Codec, note func(*N, *codec.Codec)) {
 	p.runs.code(w)
-	codec.Bytes(w, &p.numbers)
-	codec.List(w, &p.notes, func(n *repeatedNote[N]) {
-		codec.Int32(w, &n.chunks)
+	w.Bytes(&p.numbers)
+	w.List(&p.notes, func(n *repeatedNote[N]) {
+		w.Int32(&n.chunks)
 		note(&n.note, w)
 	})
 }
@@ -179,8 +179,8 @@ var noSlots slots
 func (w *slots) code(c *codec.Codec) {
 	codeRuns(c, &w.near, 0)
 	for level := range w.levels {
-		codec.Map(c, &w.levels[level], cmp.Compare, func(slot *int64, l **Lane) {
-			codec.Int64(c, slot)
+		c.Map(&w.levels[level], cmp.Compare, func(slot *int64, l **Lane) {
+			c.Int64(slot)
 			*l = w.slot(level, *slot)
 			(*l).code(c)
 		})
@@ -189,15 +189,15 @@ func (w *slots) code(c *codec.Codec) {
 
 // Code writes the stream, or reads it into the zero value.
 func (t *Stream) Code(w *codec.Codec) {
-	codec.Int64(w, &t.Next)
-	codec.List(w, &t.segments, func(item **segment) {
+	w.Int64(&t.Next)
+	w.List(&t.segments, func(item **segment) {
 		g := codec.Made(item)
-		codec.Int64(w, &g.first, &g.count)
-		codec.Int64(w, &g.bytes, &g.newest)
-		codec.Int64(w, &g.tailAt)
-		codec.List(w, &g.blocks, func(b *streamBlock) {
-			codec.Int64(w, &b.offset)
-			codec.Int64(w, &b.time)
+		w.Int64(&g.first, &g.count)
+		w.Int64(&g.bytes, &g.newest)
+		w.Int64(&g.tailAt)
+		w.List(&g.blocks, func(b *streamBlock) {
+			w.Int64(&b.offset)
+			w.Int64(&b.time)
 			b.block.code(w)
 		})
 		if codeRuns(w, &g.tail, 0); w.Reading {

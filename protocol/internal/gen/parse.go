@@ -97,7 +97,7 @@ func (f field) goName() string { return camel(f.name) }
 // camel turns "delivery-tag" into "DeliveryTag" and "class-id" into "ClassID".
 func camel(name string) string {
 	var b strings.Builder
-	for _, word := range strings.Split(name, "-") {
+	for word := range strings.SplitSeq(name, "-") {
 		if word == "id" {
 			b.WriteString("ID")
 			continue

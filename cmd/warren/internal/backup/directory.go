@@ -34,7 +34,7 @@ func OpenDirectory(dir, name string) (n Node, end func() error, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	d := &directory{Source: Source{Node: 1, Store: s}, name: name}
+	d := &directory{Node: 1, Store: s, name: name}
 	return d, func() error { return errors.Join(d.Close(), s.Close()) }, nil
 }
 

@@ -451,8 +451,8 @@ func (n *Node) Close() (err error) {
 		n.living.serve(nil)
 	}
 	err = n.Rest()
-	for i := len(n.undo) - 1; i >= 0; i-- {
-		err = errors.Join(err, n.undo[i]())
+	for _, undo := range slices.Backward(n.undo) {
+		err = errors.Join(err, undo())
 	}
 	n.undo = nil
 	return errors.Join(err, n.noteSetBack())

@@ -28,7 +28,7 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 		return base + name
 	}
 	identity := listen.Identity{
-		Pair:        listen.Pair{Cert: v.Text(base + ".certfile"), Key: v.Text(base + ".keyfile")},
+		Cert: v.Text(base + ".certfile"), Key: v.Text(base + ".keyfile"),
 		Authorities: v.Text(key(".cacertfile")), Verify: v.Text(key(".verify")) == "verify_peer",
 		Require: v.Boolean(key(".fail_if_no_peer_cert")), Password: v.Text(base + ".password"), Whole: !v.Boolean(key(".reuse_sessions")),
 	}

@@ -241,7 +241,7 @@ func TestAdminLogsInByTheCertificateOfItsAddress(t *testing.T) {
 
 func TestAdminWaitsAsLongAsItIsTold(t *testing.T) {
 	for args, want := range map[string]time.Duration{"-q": adminTimeout, "--timeout 600": 10 * time.Minute, "--request-timeout=5": 5 * time.Second, "-t soon": 0} {
-		a := &admin{Invocation: Invocation{Getenv: func(string) string { return "" }}, format: "table"}
+		a := &admin{Getenv: func(string) string { return "" }, format: "table"}
 		flags, _, _ := adminOptions(strings.Fields(args))
 		if err := a.connect(flags); (err != nil) != (want == 0) || err == nil && a.client.http.Timeout != want {
 			t.Errorf("%s: %+v, %v", args, a.client, err)
@@ -319,7 +319,7 @@ func TestAdminFindsItsTargetInVariablesAndFiles(t *testing.T) {
 			name, value, _ := strings.Cut(pair, "=")
 			variables["RABBITMQADMIN_"+name] = value
 		}
-		a := &admin{Invocation: Invocation{Getenv: func(name string) string { return variables[name] }}, format: "table"}
+		a := &admin{Getenv: func(name string) string { return variables[name] }, format: "table"}
 		flags, _, err := adminOptions(strings.Fields(c.args))
 		if err == nil {
 			err = a.connect(flags)

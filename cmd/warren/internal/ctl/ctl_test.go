@@ -98,7 +98,7 @@ func TestLists(t *testing.T) {
 			t.Errorf("%s: exit code %d, %s\n%swant\n%s", c.args, code, stderr, stdout, c.want)
 		}
 	}
-	for _, row := range strings.Split(mustRun(t, f, "list_queues --formatter json"), "\n") {
+	for row := range strings.SplitSeq(mustRun(t, f, "list_queues --formatter json"), "\n") {
 		if row = strings.TrimPrefix(row, ","); strings.HasPrefix(row, "{") && !json.Valid([]byte(row)) {
 			t.Errorf("no JSON: %s", row)
 		}
@@ -295,7 +295,7 @@ func TestPlugins(t *testing.T) {
 func TestEveryPluginOfRabbitMQ(t *testing.T) {
 	f := newFake(t, map[string]string{"GET /api/overview": `{"node":"n"}`})
 	listed, _, _ := f.run(plugins, "list", "-q", "-m")
-	for _, name := range strings.Fields("rabbitmq_amqp1_0 rabbitmq_auth_backend_cache rabbitmq_auth_backend_http rabbitmq_auth_backend_internal_loopback " +
+	for name := range strings.FieldsSeq("rabbitmq_amqp1_0 rabbitmq_auth_backend_cache rabbitmq_auth_backend_http rabbitmq_auth_backend_internal_loopback " +
 		"rabbitmq_auth_backend_ldap rabbitmq_auth_backend_oauth2 rabbitmq_auth_mechanism_ssl rabbitmq_consistent_hash_exchange rabbitmq_event_exchange " +
 		"rabbitmq_exchange_federation rabbitmq_federation rabbitmq_federation_common rabbitmq_federation_management rabbitmq_federation_prometheus " +
 		"rabbitmq_jms_topic_exchange rabbitmq_management rabbitmq_management_agent rabbitmq_mqtt rabbitmq_peer_discovery_aws rabbitmq_peer_discovery_common " +

@@ -177,7 +177,7 @@ func brokerEnvironment(c *call) (output, error) {
 	}
 	var lines []string
 	value := object{}
-	for _, one := range bytes.Split(text, []byte{0}) {
+	for one := range bytes.SplitSeq(text, []byte{0}) {
 		name, said, _ := strings.Cut(string(one), "=")
 		if !strings.HasPrefix(name, "RABBITMQ_") && !strings.HasPrefix(name, "WARREN_") {
 			continue
