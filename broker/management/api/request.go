@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"net"
@@ -17,8 +18,6 @@ import (
 	"regexp"
 	"strconv"
 	"time"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/erlang"
@@ -77,9 +76,6 @@ var errNotUTF8 = errors.New("not UTF-8")
 
 // Decode parses JSON, keeping numbers as json.Number.
 func Decode(data []byte) (value any, err error) {
-	if !utf8.Valid(data) {
-		return nil, errNotUTF8 // the decoder would silently replace the bytes
-	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
 	if err := d.Decode(&value); err != nil {
@@ -88,35 +84,10 @@ func Decode(data []byte) (value any, err error) {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("more than one value")
 	}
-	if hasHalfPair(data) {
+	if !jsontext.Value(data).IsValid(jsontext.AllowDuplicateNames(true)) { // the decoder has silently replaced stray bytes or half a surrogate pair
 		return nil, errNotUTF8
 	}
 	return value, nil
-}
-
-// hasHalfPair reports whether well-formed JSON has an escaped unpaired surrogate, which the decoder would replace with U+FFFD.
-func hasHalfPair(data []byte) bool {
-	for at := bytes.IndexByte(data, '\\'); at >= 0; at = bytes.IndexByte(data, '\\') {
-		first, rest := escaped(data[at:])
-		if utf16.IsSurrogate(first) {
-			var second rune
-			if second, rest = escaped(rest); utf16.DecodeRune(first, second) == utf8.RuneError {
-				return true
-			}
-		}
-		data = rest
-	}
-	return false
-}
-
-// escaped returns the code of the \uXXXX escape at the start of data, and the remaining data. Any other escape has the code 0 and is two bytes long.
-func escaped(data []byte) (code rune, rest []byte) {
-	digits, is := bytes.CutPrefix(data, []byte(`\u`))
-	if !is {
-		return 0, data[min(2, len(data)):]
-	}
-	n, _ := strconv.ParseUint(string(digits[:4]), 16, 16) // the decoder has checked them
-	return rune(n), digits[4:]
 }
 
 // Body parses the body as a JSON object, which must have the needed keys. An empty body and null count as an empty object.

@@ -18,6 +18,8 @@ func TestExportedMessagesMayBeWrittenAnew(t *testing.T) {
 		{one + "\n" + one + "\n", 2, ""}, {one + "\r\n\r\n" + one, 2, ""}, {pretty + "\n" + pretty, 2, ""}, {"\xef\xbb\xbf" + one, 1, ""},
 		{" [" + one + ",\n" + pretty + "]\n", 2, ""}, {"", 0, ""}, {"[]", 0, ""},
 		{one + "\n" + one[:30], 0, "message 2 is damaged, or cut off"}, {"[" + one, 1, "the list has no end behind message 1"}, {one + "]", 1, "something behind message 1"},
+		{"[" + one + "\r\n", 1, "the list has no end behind message 1"}, {"[" + one + ",", 0, "message 2 is damaged"}, {"[" + one + one + "]", 0, "message 2 is damaged"},
+		{"[" + one + "]" + one, 1, "something behind message 1"}, {"[" + one + "][" + one + "]", 1, "something behind message 1"},
 		{one + "\n{}", 0, "message 2"}, {"a;b\n", 0, "message 1"}, {strings.Replace(one, `"YQ=="`, `5`, 1), 0, "message 1"},
 	} {
 		in := newExportReader(strings.NewReader(c.text))

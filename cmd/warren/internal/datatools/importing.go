@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -60,7 +61,7 @@ func importStore(args []string) error {
 // exportReader reads messages as warren store export writes them, or as jq outputs them: over several lines each, or in an array.
 type exportReader struct {
 	from  *bufio.Reader
-	json  *json.Decoder
+	json  *jsontext.Decoder
 	begun bool
 	list  bool
 	count int
@@ -68,7 +69,7 @@ type exportReader struct {
 
 func newExportReader(from io.Reader) *exportReader {
 	r := bufio.NewReaderSize(from, 1<<20)
-	return &exportReader{from: r, json: json.NewDecoder(r)}
+	return &exportReader{from: r, json: jsontext.NewDecoder(r, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))}
 }
 
 // next returns the next batch of messages, one per line; none at the end.
@@ -77,9 +78,9 @@ func (x *exportReader) next() (lines []byte, count int, err error) {
 		return nil, 0, err
 	}
 	to := bytes.NewBuffer(nil)
-	for to.Len() < importBytes && count < importMessages && x.json.More() {
-		var one json.RawMessage
-		if err := x.json.Decode(&one); err != nil {
+	for to.Len() < importBytes && count < importMessages && x.more() {
+		one, err := x.json.ReadValue()
+		if err != nil {
 			return nil, 0, fmt.Errorf("message %d is damaged, or cut off: %w", x.count+1, err)
 		}
 		x.count++
@@ -96,6 +97,15 @@ func (x *exportReader) next() (lines []byte, count int, err error) {
 		return nil, 0, x.end()
 	}
 	return to.Bytes(), count, nil
+}
+
+// more reports whether a message follows, whole or damaged.
+func (x *exportReader) more() bool {
+	kind := x.json.PeekKind()
+	if kind == jsontext.KindInvalid { // the end of the input, or text that is not JSON
+		return len(bytes.TrimSpace(x.json.UnreadBuffer())) > 0
+	}
+	return kind != jsontext.KindEndArray && kind != jsontext.KindEndObject
 }
 
 // begin skips a UTF-8 byte order mark and the opening bracket of an array.
@@ -121,7 +131,7 @@ func (x *exportReader) begin() error {
 			return err
 		}
 		x.list = true
-		_, err = x.json.Token()
+		_, err = x.json.ReadToken()
 		return err
 	}
 }
@@ -129,12 +139,12 @@ func (x *exportReader) begin() error {
 // end checks that nothing follows the last message.
 func (x *exportReader) end() error {
 	if x.list {
-		if _, err := x.json.Token(); err != nil {
+		if _, err := x.json.ReadToken(); err != nil {
 			return fmt.Errorf("the list has no end behind message %d: %w", x.count, err)
 		}
 		x.list = false
 	}
-	if _, err := x.json.Token(); !errors.Is(err, io.EOF) {
+	if _, err := x.json.ReadToken(); !errors.Is(err, io.EOF) {
 		return fmt.Errorf("there is something behind message %d that is none", x.count)
 	}
 	return nil
