@@ -60,8 +60,7 @@ does('a change brings nothing back that was deleted meanwhile', async ({ broker,
 });
 
 does('a failure is told though its dialog was closed', async ({ page }) => {
-  let answer;
-  const asked = new Promise((resolve) => { answer = resolve; });
+  const { promise: asked, resolve: answer } = Promise.withResolvers();
   await page.route('**/api/queues/%2F/slow', answer, { times: 1 });
   await go(page, 'queues');
   await press('Add a queue');

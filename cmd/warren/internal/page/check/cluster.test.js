@@ -17,8 +17,7 @@ const given = (name, answers, run) => does(name, async ({ broker }) => {
 
 /** Holds the next request for an address. Resolves once it is watched for; held resolves to its route. */
 async function hold(page, address) {
-  let resolve;
-  const held = new Promise((given) => { resolve = given; });
+  const { promise: held, resolve } = Promise.withResolvers();
   await page.route(address, (route) => resolve(route), { times: 1 });
   return { held };
 }

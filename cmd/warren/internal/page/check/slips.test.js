@@ -91,8 +91,7 @@ does('a move to an exchange needs its name', async ({ page }) => {
 does('a question that comes late is not asked in front of another queue', async ({ page }) => {
   await visit(page, 'next');
   await visit(page, 'left', 'one');
-  let answer;
-  const asked = new Promise((resolve) => { answer = resolve; });
+  const { promise: asked, resolve: answer } = Promise.withResolvers();
   await page.route(/left\?columns=/, answer, { times: 1 });
   await press('Purge');
   const route = await asked;
