@@ -114,7 +114,7 @@ final class Broker implements AutoCloseable {
 
     static Inbox of(Channel channel, String queue, boolean autoAck) throws Exception {
       Inbox inbox = new Inbox(channel);
-      channel.basicConsume(queue, autoAck, (tag, delivery) -> inbox.deliveries.add(delivery), tag -> {});
+      channel.basicConsume(queue, autoAck, (_, delivery) -> inbox.deliveries.add(delivery), _ -> {});
       return inbox;
     }
 

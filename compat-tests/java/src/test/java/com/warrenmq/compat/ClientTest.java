@@ -100,7 +100,7 @@ class ClientTest {
     String queue = channel.queueDeclare("", false, true, false,
         Map.of("x-max-length", 1, "x-overflow", "reject-publish")).getQueue();
     BlockingQueue<Boolean> taken = new LinkedBlockingQueue<>(); // waitForConfirms can miss a nack that arrives while it starts
-    channel.addConfirmListener((tag, multiple) -> taken.add(true), (tag, multiple) -> taken.add(false));
+    channel.addConfirmListener((_, _) -> taken.add(true), (_, _) -> taken.add(false));
     channel.basicPublish("", queue, null, bytes("fits"));
     assertEquals(true, taken.poll(PATIENCE, TimeUnit.SECONDS));
     channel.basicPublish("", queue, null, bytes("does not fit"));
@@ -113,7 +113,7 @@ class ClientTest {
     String queue = unique("doomed");
     channel.queueDeclare(queue, true, false, false, null);
     BlockingQueue<String> cancelled = new LinkedBlockingQueue<>();
-    channel.basicConsume(queue, true, "tag", (tag, delivery) -> {}, cancelled::add);
+    channel.basicConsume(queue, true, "tag", (_, _) -> {}, cancelled::add);
     broker.open().queueDelete(queue);
     assertEquals("tag", cancelled.poll(PATIENCE, TimeUnit.SECONDS));
   }

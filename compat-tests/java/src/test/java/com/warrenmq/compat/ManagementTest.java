@@ -87,9 +87,9 @@ class ManagementTest {
     assertEquals(10, queue.getArguments().get("x-max-length"));
     List<BindingInfo> bindings = client.getQueueBindingsBetween(vhost, "x", "q");
     assertEquals(1, bindings.size());
-    assertEquals("a.#", bindings.get(0).getRoutingKey());
-    assertEquals(Map.of("k", "v"), bindings.get(0).getArguments());
-    client.unbindQueue(vhost, "q", "x", bindings.get(0).getPropertiesKey());
+    assertEquals("a.#", bindings.getFirst().getRoutingKey());
+    assertEquals(Map.of("k", "v"), bindings.getFirst().getArguments());
+    client.unbindQueue(vhost, "q", "x", bindings.getFirst().getPropertiesKey());
     assertTrue(client.getQueueBindingsBetween(vhost, "x", "q").isEmpty());
     client.deleteQueue(vhost, "q");
     assertNull(client.getQueue(vhost, "q"));
@@ -104,7 +104,7 @@ class ManagementTest {
     assertFalse(client.publish(vhost, "amq.default", "nobody", new OutboundMessage().payload("x").utf8Encoded()));
     List<InboundMessage> got = client.get(vhost, "q", 5, GetAckMode.ACK_REQUEUE_FALSE, GetEncoding.AUTO, -1);
     assertEquals(1, got.size());
-    assertEquals("Hallo, Welt", got.get(0).getPayload());
+    assertEquals("Hallo, Welt", got.getFirst().getPayload());
     client.purgeQueue(vhost, "q");
   }
 

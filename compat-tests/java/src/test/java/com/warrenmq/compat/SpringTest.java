@@ -146,7 +146,7 @@ class SpringTest {
     template.convertAndSend(queue.getName(), "poison");
     Message letter = template.receive(dead.getName());
     assertEquals("poison", text(letter.getBody()));
-    Map<String, ?> death = letter.getMessageProperties().getXDeathHeader().get(0);
+    Map<String, ?> death = letter.getMessageProperties().getXDeathHeader().getFirst();
     assertEquals(List.of("rejected", queue.getName(), 1L), List.of(death.get("reason"), death.get("queue"), death.get("count")));
   }
 

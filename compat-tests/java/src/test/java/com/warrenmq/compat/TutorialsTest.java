@@ -154,19 +154,19 @@ class TutorialsTest {
     Channel server = broker.open();
     String requests = server.queueDeclare().getQueue();
     server.basicQos(1);
-    server.basicConsume(requests, false, (tag, request) -> {
+    server.basicConsume(requests, false, (_, request) -> {
       BasicProperties properties = new BasicProperties.Builder()
           .correlationId(request.getProperties().getCorrelationId()).build();
       String answer = String.valueOf(fib(Integer.parseInt(text(request.getBody()))));
       server.basicPublish("", request.getProperties().getReplyTo(), properties, bytes(answer));
       server.basicAck(request.getEnvelope().getDeliveryTag(), false);
-    }, tag -> {});
+    }, _ -> {});
     return requests;
   }
 
   private void callFibonacci(Channel client, String requests, String replies) throws Exception {
     BlockingQueue<Delivery> answers = new LinkedBlockingQueue<>();
-    client.basicConsume(replies, true, (tag, delivery) -> answers.add(delivery), tag -> {});
+    client.basicConsume(replies, true, (_, delivery) -> answers.add(delivery), _ -> {});
     for (int n = 0; n < 15; n++) {
       String id = UUID.randomUUID().toString();
       client.basicPublish("", requests, new BasicProperties.Builder().correlationId(id).replyTo(replies).build(), bytes(n));
@@ -233,7 +233,7 @@ class TutorialsTest {
       } else {
         outstanding.remove(tag);
       }
-    }, (tag, multiple) -> refused.add(outstanding.get(tag)));
+    }, (tag, _) -> refused.add(outstanding.get(tag)));
     for (int i = 0; i < MESSAGES; i++) {
       outstanding.put(channel.getNextPublishSeqNo(), String.valueOf(i));
       channel.basicPublish("", queue, null, bytes(i));
