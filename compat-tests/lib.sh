@@ -1,4 +1,4 @@
-# Sourced by run and reference: what both need to start a broker on loopback and stop it again.
+# What the scripts here and .ci/run share: starting a broker on loopback, stopping it, and the versions of the languages.
 
 # free_ports N prints N different TCP ports of 127.0.0.1 that nobody listens on. They are tried by connecting, not by
 # listening: a port that was listened on a moment ago may still be taken for whoever wants it next. They lie below the
@@ -36,3 +36,20 @@ stop() {
 		sleep 0.05
 	done
 }
+
+# require NAME VERSION COMMAND... says what to install, and fails, unless the command prints that version or a later one.
+require() {
+	local found
+	found=$("${@:3}" 2>/dev/null | sed -nE '1s/^(v|.*[a-z] )([0-9][0-9.]*).*/\2/p') || true
+	printf '%s\n' "$2" "$found" | sort -CV && return
+	echo "install $1 $2 or newer, and put it first in PATH: found ${found:-none}" >&2
+	return 1
+}
+
+python_version_file=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../.python-version")
+
+require_python() { require Python "$(<"$python_version_file")" python3 --version; }
+
+require_node() { require Node.js 26 node --version; }
+
+require_java() { require JDK 25 javac --version && require Maven 3.10 mvn --batch-mode --version; }

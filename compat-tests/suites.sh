@@ -98,13 +98,20 @@ failures_go() {
 
 # --- Python
 
-install_python() {
-	installed python "$here/python/requirements.txt" && return
-	rm -rf "$clients/python"
-	python3 -m venv "$clients/python" &&
-		"$clients/python/bin/pip" install --quiet --disable-pip-version-check --no-deps -r "$here/python/requirements.txt" &&
-		cp "$here/python/requirements.txt" "$clients/python.from"
+older_requirements=$here/python/requirements-older.txt
+
+# python_environment NAME REQUIREMENTS [COMMAND...] installs a virtual environment, unless it is there. The command completes it.
+python_environment() {
+	local folder=$clients/$1 from=("$python_version_file" "$2" "$older_requirements")
+	local install=("$folder/bin/pip" install --quiet --disable-pip-version-check --no-deps)
+	require_python || return
+	installed "$1" "${from[@]}" && return
+	rm -rf "$folder" "$folder.from"
+	python3 -m venv "$folder" && "${install[@]}" -r "$2" && "${install[@]}" --target "$folder/older" -r "$older_requirements" &&
+		"${@:3}" && cat "${from[@]}" >"$folder.from"
 }
+
+install_python() { python_environment python "$here/python/requirements.txt"; }
 
 pytest() {
 	cd "$here/python" && bounded "$clients/python/bin/python" -B -m pytest "$@"
@@ -112,7 +119,7 @@ pytest() {
 
 run_python_tutorials() { pytest test_tutorials_blocking.py test_tutorials_select.py test_threads.py; }
 
-run_python_management() { pytest test_management.py; }
+run_python_management() { PYTHONPATH=$clients/python/older pytest test_management.py; }
 
 run_python_aio_pika() { pytest test_aio_pika.py; }
 
@@ -141,6 +148,7 @@ failures_celery() { failures_python "$1"; }
 # --- JavaScript
 
 install_javascript() {
+	require_node || return
 	installed javascript "$here"/javascript/package*.json && return
 	rm -rf "$clients/javascript"
 	mkdir -p "$clients/javascript" && cp "$here"/javascript/package*.json "$clients/javascript" &&
@@ -176,6 +184,7 @@ plain() {
 
 # A run that selects no test fetches all that a run needs, the test runner's parts too.
 install_java() {
+	require_java || return
 	installed java "$here/java/pom.xml" && return
 	maven
 	"${mvn[@]}" -q test -Dtest='No*Such*Test' -Dsurefire.failIfNoSpecifiedTests=false | plain && cp "$here/java/pom.xml" "$clients/java.from"

@@ -23,15 +23,12 @@ source_of() {
 		--dest "$folder" "$(grep "^$1==" "$here/projects/requirements.txt")" && tar -C "$folder" --strip-components 1 -xzf "$folder"/*.tar.gz
 }
 
-install_project() {
-	installed project "$here/projects/requirements.txt" && return
-	rm -rf "$clients/project"
-	python3 -m venv "$clients/project" &&
-		"$clients/project/bin/pip" install --quiet --disable-pip-version-check --no-deps -r "$here/projects/requirements.txt" || return
+project_sources() {
 	local name
 	for name in amqp kombu aio-pika aiormq amqpstorm rabbitpy; do source_of "$name" || return; done
-	cp "$here/projects/requirements.txt" "$clients/project.from"
 }
+
+install_project() { python_environment project "$here/projects/requirements.txt" project_sources; }
 
 # enter_project NAME changes to a copy of a project's source, which the suite may edit, and sets host and port.
 enter_project() {
@@ -94,12 +91,12 @@ run_project_amqpstorm() {
 	)
 	needs_management && enter_project amqpstorm && rewrite 'port: int = 5672' "port: int = $port" amqpstorm/connection.py || return
 	AMQP_HOST=$host AMQP_USERNAME=guest AMQP_PASSWORD=guest AMQP_URI=$AMQP_URL AMQP_HTTP_URL=$COMPAT_HTTP_URL \
-		AMQP_SSL_HOST=$host AMQP_SSL_URI=$AMQP_URL project_tests amqpstorm/tests/functional
+		AMQP_SSL_HOST=$host AMQP_SSL_URI=$AMQP_URL PYTHONPATH=$clients/project/older project_tests amqpstorm/tests/functional
 }
 
 run_project_rabbitpy() {
 	local left_out=()
-	enter_project rabbitpy && RABBITMQ_URL=$AMQP_URL project_tests tests/test_integration.py tests/integration
+	enter_project rabbitpy && RABBITMQ_URL=$AMQP_URL PYTHONPATH=$clients/project/older project_tests tests/test_integration.py tests/integration
 }
 
 count_project() { count_python "$1"; }
@@ -122,14 +119,13 @@ management_put() {
 	curl --silent --show-error --fail --user guest:guest --request PUT --header 'content-type: application/json' --data "$2" "$COMPAT_HTTP_URL/api/$1"
 }
 
-# prepare_rabbit_hole creates what the tests expect to find. One sets topic permissions on foobar, which must exist in RabbitMQ 4.3.
+# prepare_rabbit_hole creates what the tests expect to find.
 prepare_rabbit_hole() {
 	local all='{"configure": ".*", "write": ".*", "read": ".*"}'
 	management_put vhosts/rabbit%2Fhole '{}' &&
 		management_put permissions/rabbit%2Fhole/guest "$all" &&
 		management_put users/policymaker '{"password": "policymaker", "tags": "policymaker"}' &&
 		management_put permissions/%2F/policymaker "$all" &&
-		management_put exchanges/%2F/foobar '{"type": "topic", "durable": true}' &&
 		management_put cluster-name '{"name": "rabbitmq@localhost"}'
 }
 
@@ -142,7 +138,7 @@ run_ginkgo_rabbit_hole() {
 		'creates the upstream' 'PUT /api/parameters/.component.* creates the parameter'
 	)
 	broker_address
-	needs_management && enter_module github.com/michaelklishin/rabbit-hole/v3@v3.5.0 &&
+	needs_management && enter_module github.com/michaelklishin/rabbit-hole/v3@v3.6.0 &&
 		rewrite 'http://127.0.0.1:15672' "$COMPAT_HTTP_URL" "${files[@]}" &&
 		rewrite '@localhost:5672' "@$host:$port" "${files[@]}" &&
 		rewrite '\(5672\)' "($port)" "${files[@]}" &&
