@@ -145,7 +145,7 @@ func (t *Transit) Delete(ctx context.Context, by string) error {
 
 // ask sends a request to the engine. It returns ErrLost if the key does not exist or cannot perform the operation.
 func (t *Transit) ask(ctx context.Context, method, path string, body map[string]any) (a answer, err error) {
-	at, err := url.JoinPath(t.URL, "v1", t.Mount, path)
+	at, err := url.JoinPath(t.URL, "v1", t.Mount, path) //nolint:gosec // the operator names mount and prefix; of a vhost, make keeps only letters and digits
 	if err != nil {
 		return a, err
 	}

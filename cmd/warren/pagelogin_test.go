@@ -111,7 +111,7 @@ management.oauth_resource_servers.public.oauth_client_id = other
 		{"X-Forwarded-Proto", "https", "X-Forwarded-Host", "a.example, b.example"}:                  "https://b.example",
 		{"X-Forwarded-Proto", "https", "X-Forwarded-Host", "b.example", "X-Forwarded-Port", "8443"}: "https://b.example:8443",
 		{"X-Forwarded-Host", "good.example@evil.example"}:                                           base,
-		{"X-Forwarded-Port", "abc"}: base,
+		{"X-Forwarded-Port", "abc"}:                                                                 base,
 	} {
 		headers := said[:]
 		for len(headers) > 0 && headers[len(headers)-1] == "" {

@@ -262,11 +262,12 @@ func (l *logins) bind(key string) directory.Bind {
 
 // ClientTLS returns the TLS configuration for connecting to a server. Its certificate is verified unless the settings say otherwise.
 func ClientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: orNone(v.Text(prefix + ".sni"))}
-	config.InsecureSkipVerify = v.Text(prefix+".verify") == "verify_none"
-	if older := prefix + ".peer_verification"; v.Said(older) && !v.Said(prefix+".verify") {
-		config.InsecureSkipVerify = v.Text(older) == "verify_none"
+	verify := prefix + ".verify"
+	if older := prefix + ".peer_verification"; v.Said(older) && !v.Said(verify) {
+		verify = older
 	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: orNone(v.Text(prefix + ".sni"))}
+	config.InsecureSkipVerify = v.Text(verify) == "verify_none" //nolint:gosec // the operator asked for it
 	if key, err := loadFiles(v, prefix, config); err != nil {
 		return nil, fmt.Errorf("%s: %w", key, err)
 	}

@@ -30,7 +30,7 @@ func (f *logFile) reopen() error {
 	}
 	err := os.MkdirAll(filepath.Dir(f.name), 0o750)
 	if err == nil {
-		file, err = os.OpenFile(f.name, flags, fileMode)
+		file, err = os.OpenFile(f.name, flags, fileMode) //nolint:gosec // the group may read logs
 	}
 	if err != nil {
 		return fmt.Errorf("the log file %s (log.file, log.audit, log.dir): %w", f.name, err)
