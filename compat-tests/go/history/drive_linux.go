@@ -68,17 +68,25 @@ func (d *drive) restore() error {
 	return d.fs.mount()
 }
 
-// check repairs a file system without a journal, as a machine does when it starts.
+// check repairs a file system without a journal, as a machine does when it starts. What fsck says is appended to a file beside the drive.
 func (d *drive) check() error {
 	const repaired = 1 // exit code
 	if !d.checked {
 		return nil
 	}
-	err := system("e2fsck", "-fy", d.fs.image)
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == repaired {
+	log, err := os.OpenFile(d.fs.dir+".fsck", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	fmt.Fprintln(log, time.Now().Format(time.StampMilli))
+	fsck := exec.Command("e2fsck", "-fy", d.fs.image) //nolint:gosec // for the drives of this program
+	fsck.Stdout, fsck.Stderr = log, log
+	err = fsck.Run()
+	if exit, ok := errors.AsType[*exec.ExitError](err); err == nil || ok && exit.ExitCode() == repaired {
 		return nil
 	}
-	return err
+	return fmt.Errorf("e2fsck: %w: see %s", err, log.Name())
 }
 
 func (d *drive) unmount() error { return errors.Join(d.fs.unmount(), d.cache.unmount()) }
