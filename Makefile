@@ -112,7 +112,7 @@ balancer-test:
 ## nightly: every long test in its long form, one after another, for hours
 nightly: portable test-32 test-packages test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
 	$(MAKE) check-history HISTORY="60m 120m"
-	$(MAKE) power-test POWER=2m DRIVES="ext4 ext4,data=writeback,nodelalloc ext4-nojournal xfs btrfs"
+	$(MAKE) power-test POWER=2m DRIVES="ext4 ext4,data=writeback,nodelalloc xfs btrfs"
 	$(GO) test -run 'TestOneLossDuringAChange' -count=1 -timeout 60m ./cluster/raftlog -args -loss-orders 6
 	$(MAKE) fuzz FUZZTIME=2m
 

@@ -131,6 +131,7 @@ func (s *server) start(ctx context.Context) (err error) {
 		s.cluster.Serve(s.broker)
 		s.closeAll = append(s.closeAll, s.cluster.Rest)
 	}
+	s.warnOfFileSystem()
 	time.AfterFunc(time.Second/2, budget.ReleaseProgram) // not while the first clients wait
 	return nil
 }
@@ -152,6 +153,14 @@ func (s *server) logStart() {
 	}
 	for _, name := range missing {
 		s.logger.Warn().Str("plugin", name).Str("file", pluginsFile()).Msg("there is no such plugin, and nothing in its place")
+	}
+}
+
+// warnOfFileSystem says so if the data directory's file system does not keep synced files through a power cut.
+func (s *server) warnOfFileSystem() {
+	if s.dir != "" && store.LacksJournal(s.dir) {
+		s.logger.Warn().Str("data_dir", s.dir).Msg("the file system has no journal, so a power cut can destroy confirmed messages: " +
+			`see "File systems" in docs/reliability.md`)
 	}
 }
 
