@@ -1,5 +1,5 @@
-# What one does in this repository, a word each. All of it needs Go; `make compat` also Python, Node.js and Java with
-# Maven. Everything that is fetched or built lands in bin/, in .cache/, or where Go and the clients keep their caches.
+# What one does in this repository, a word each. All of it needs Go; `make compat` also Python 3.15, Node.js 26 and JDK 25 with
+# Maven 3.10. Everything that is fetched or built lands in bin/, in .cache/, or where Go and the clients keep their caches.
 
 SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -231,6 +231,7 @@ vulncheck: $(TOOLS)/govulncheck
 PAGE       := cmd/warren/internal/page
 PAGE_TOOLS := $(CURDIR)/.cache/page
 $(PAGE_TOOLS)/node_modules/.bin: $(PAGE)/check/package.json $(PAGE)/check/package-lock.json
+	@source compat-tests/lib.sh && require_node
 	mkdir -p $(PAGE_TOOLS) && cp $^ $(PAGE_TOOLS)
 	cd $(PAGE_TOOLS) && npm ci --silent --no-audit --no-fund
 	@touch $@
