@@ -464,7 +464,7 @@ linters:
         broker-management-messages:
           {list-mode: lax, files: ["**/broker/management/messages/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/browse$, github.com/warrenmq/warren/broker/client$,
-             github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/routing$,
+             github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/broker/routing$,
              github.com/warrenmq/warren/broker/forward$, github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/jobs$,
              github.com/warrenmq/warren/broker/jsonline$, github.com/warrenmq/warren/broker/management/api$,
              github.com/warrenmq/warren/broker/management/clients$, github.com/warrenmq/warren/broker/management/cluster$,

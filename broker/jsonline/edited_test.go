@@ -16,6 +16,10 @@ func TestASlipInAnEditedLineIsNotIgnored(t *testing.T) {
 		{written, `"routing_key"`, `"routingKey"`, `"routingKey"`},
 		{written, `"10"`, `"10s"`, "expiration"},
 		{written, `"10"`, `"-1"`, "expiration"},
+		{written, `"routing_key":"`, "\"routing_key\":\"s\xfc\xdf", "is not UTF-8"},
+		{written, `"routing_key":"`, `"routing_key":"\udcfc`, "is not UTF-8"},
+		{written, `"expiration":"10"`, "\"headers\":{\"K\xf6ln\":1}", "is not UTF-8"},
+		{recorded, `"routing_key":"`, "\"routing_key\":\"s\xfc\xdf", "is not UTF-8"},
 	} {
 		text := strings.Replace(c.line, c.from, c.to, 1)
 		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), c.says) {

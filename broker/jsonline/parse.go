@@ -2,8 +2,10 @@ package jsonline
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"math"
@@ -41,6 +43,9 @@ func Parse(text []byte) (m Message, err error) {
 		m.Message, err = l.fromFields()
 	} else if err = message.Parse(l.Record, &m.Message); err == nil {
 		err = l.checkAgainstRecord(&m.Message)
+	}
+	if len(l.Record) == 0 || err != nil { // a record that agrees with the text has the right bytes
+		err = cmp.Or(checkEncoding(text), err)
 	}
 	if err != nil {
 		return m, fmt.Errorf("%w: %w", errLine, err)
@@ -88,6 +93,15 @@ func decodeExact(text []byte, into any) error {
 	err := d.Decode(into)
 	if err == nil && len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
 		return errors.New("the line goes on behind the message")
+	}
+	return err
+}
+
+// checkEncoding rejects well-formed JSON in which the decoder has replaced stray bytes, or half a surrogate pair, with U+FFFD.
+func checkEncoding(text []byte) error {
+	_, err := jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowDuplicateNames(true)).ReadValue()
+	if wrong, is := errors.AsType[*jsontext.SyntacticError](err); is {
+		return fmt.Errorf("the text at byte %d is not UTF-8: save the file as UTF-8", wrong.ByteOffset+1)
 	}
 	return err
 }

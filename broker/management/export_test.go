@@ -225,6 +225,29 @@ func TestAnExportShowsTheQueueAtItsStart(t *testing.T) {
 	}
 }
 
+// TestAnImportKeepsTextOrRefusesIt, however the file was saved.
+func TestAnImportKeepsTextOrRefusesIt(t *testing.T) {
+	const line = `{"vhost":"/","queue":"q","routing_key":"süß"}` + "\r\n"
+	var latin1, utf16 []byte
+	for _, r := range line {
+		latin1, utf16 = append(latin1, byte(r)), append(utf16, byte(r), 0)
+	}
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	for file, want := range map[string]string{line: "süß", "\ufeff" + line: "süß", "\xff\xfe" + string(utf16): "süß", string(latin1): ""} {
+		var key string
+		w.Deposit = func(_ context.Context, list []jsonline.Message) ([]int, error) {
+			key = string(list[0].RoutingKey)
+			return nil, nil
+		}
+		r, out := httptest.NewRequest("POST", "/api/messages/import", strings.NewReader(file)), httptest.NewRecorder()
+		r.SetBasicAuth("guest", "guest")
+		if w.ServeHTTP(out, r); key != want || strings.Contains(out.Body.String(), "at byte 42 is not UTF-8") != (want == "") {
+			t.Errorf("%q: the routing key is %q, and the answer %s", file, key, out.Body)
+		}
+	}
+}
+
 // TestAnInterruptedImportSaysWhereToGoOn: any other line would double messages, or skip them.
 func TestAnInterruptedImportSaysWhereToGoOn(t *testing.T) {
 	const line = `{"vhost":"/","queue":"q"}` + "\n"

@@ -2,6 +2,7 @@ package plaintext
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -36,6 +37,17 @@ func TestALongTextIsReadInPieces(t *testing.T) {
 	for _, r := range []io.Reader{strings.NewReader(string(data)), iotest.OneByteReader(strings.NewReader(string(data)))} {
 		if err := iotest.TestReader(Reader(r), []byte(want+"\ufffdz\ufffd")); err != nil {
 			t.Errorf("%.200s", err)
+		}
+	}
+}
+
+// TestAnErrorNearTheStartIsNotLost, though its reader reports it once and then goes on, as a terminal does after Ctrl-D.
+func TestAnErrorNearTheStartIsNotLost(t *testing.T) {
+	for _, before := range []string{"", "\xef", "\xff", "\xff\xfe", "\xff\xfe\x3d\xd8"} {
+		failsOnce := iotest.TimeoutReader(strings.NewReader("more"))
+		_, _ = failsOnce.Read(nil)
+		if text, err := io.ReadAll(Reader(io.MultiReader(strings.NewReader(before), failsOnce))); !errors.Is(err, iotest.ErrTimeout) {
+			t.Errorf("behind %q: %q, %v", before, text, err)
 		}
 	}
 }

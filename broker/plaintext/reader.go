@@ -10,7 +10,7 @@ import (
 
 // Reader strips a byte order mark and converts UTF-16 to UTF-8. It blocks until the first bytes arrive.
 func Reader(from io.Reader) io.Reader {
-	r := bufio.NewReader(from)
+	r := bufio.NewReader(&final{from: from})
 	switch {
 	case skip(r, "\xff\xfe"):
 		return &wide{from: r, order: binary.LittleEndian}
@@ -19,6 +19,20 @@ func Reader(from io.Reader) io.Reader {
 	}
 	skip(r, "\xef\xbb\xbf")
 	return r
+}
+
+// final repeats a reader's first error, which a look ahead would lose: a terminal, or a request's body that is cut off, reports it once.
+type final struct {
+	from io.Reader
+	err  error
+}
+
+// Read implements io.Reader.
+func (f *final) Read(b []byte) (n int, err error) {
+	if f.err == nil {
+		n, f.err = f.from.Read(b)
+	}
+	return n, f.err
 }
 
 // skip consumes a mark if it is present. It reads no further ahead than necessary, since the input may be interactive.

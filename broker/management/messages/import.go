@@ -19,6 +19,7 @@ import (
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/plaintext"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
@@ -117,7 +118,7 @@ func (in *messageImport) chooseTarget() error {
 
 // run processes the lines. An error means that the lines from next on were not imported.
 func (in *messageImport) run() error {
-	from := &lineReader{from: bufio.NewReaderSize(in.Upload(), 1<<20), most: int(2*in.MessageMax()) + lineHead}
+	from := &lineReader{from: bufio.NewReaderSize(plaintext.Reader(in.Upload()), 1<<20), most: int(2*in.MessageMax()) + lineHead}
 	control := http.NewResponseController(in.Writer)
 	for len(in.refused) < refusedMax {
 		_ = control.SetReadDeadline(time.Now().Add(api.ReadTime))

@@ -3,12 +3,12 @@ package ctl
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"net/http"
 	"reflect"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 // kind describes a noun of rabbitmqadmin: its API path and its keys.
@@ -40,9 +40,9 @@ var jsonKeys = map[string]bool{
 	"auto_delete": true, "durable": true, "internal": true, "arguments": true, "tracing": true, "value": true, "definition": true, "priority": true,
 }
 
-// readJSON reads a value of the command line. All of it has to be JSON: a decoder alone would stop after 10 in 10k.
+// readJSON reads a value of the command line. All of it has to be JSON: a decoder alone would stop after 10 in 10k, and replace what is not UTF-8.
 func readJSON(text string, into any) bool {
-	return utf8.ValidString(text) && json.Valid([]byte(text)) && decode([]byte(text), into) == nil
+	return jsontext.Value(text).IsValid(jsontext.AllowDuplicateNames(true)) && decode([]byte(text), into) == nil
 }
 
 // decoded is readJSON with rabbitmqadmin's error.

@@ -156,6 +156,7 @@ func TestExitCodes(t *testing.T) {
 		{"authenticate_user there:first half", exitUsage, "has a colon"},
 		{"set_policy bad q {}", exitUnavailable, "Validation failed\n\nno"},
 		{"set_policy -p v bad q {}", exitUnavailable, "Validation failed\n\nno"},
+		{`set_policy bad q {"dead-letter-exchange":"s\udcfc"}`, exitUnavailable, "Could not parse JSON document"},
 		{"set_policy bad q nonsense", exitUnavailable, "Could not parse JSON document"},
 		{"clear_policy none", exitUnavailable, "Parameter does not exist"},
 		{"purge_queue none", exitData, "was not found"},

@@ -20,6 +20,8 @@ func TestExportedMessagesMayBeWrittenAnew(t *testing.T) {
 		{one + "\n" + one[:30], 0, "message 2 is damaged, or cut off"}, {"[" + one, 1, "the list has no end behind message 1"}, {one + "]", 1, "something behind message 1"},
 		{"[" + one + "\r\n", 1, "the list has no end behind message 1"}, {"[" + one + ",", 0, "message 2 is damaged"}, {"[" + one + one + "]", 0, "message 2 is damaged"},
 		{"[" + one + "]" + one, 1, "something behind message 1"}, {"[" + one + "][" + one + "]", 1, "something behind message 1"},
+		{"\xff\xfe" + strings.Join(strings.Split("["+one+",\r\n"+pretty+"]", ""), "\x00") + "\x00", 2, ""},
+		{strings.Replace(one, `"routing_key":"q"`, "\"routing_key\":\"s\xfc\"", 1), 0, "not UTF-8"}, {"a", 0, "cut off: invalid character"},
 		{one + "\n{}", 0, "message 2"}, {"a;b\n", 0, "message 1"}, {strings.Replace(one, `"YQ=="`, `5`, 1), 0, "message 1"},
 	} {
 		in := newExportReader(strings.NewReader(c.text))

@@ -3,6 +3,7 @@ package datatools
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"encoding/json/jsontext"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/jsonline"
+	"github.com/warrenmq/warren/broker/plaintext"
 	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 )
 
@@ -68,7 +70,7 @@ type exportReader struct {
 }
 
 func newExportReader(from io.Reader) *exportReader {
-	r := bufio.NewReaderSize(from, 1<<20)
+	r := bufio.NewReaderSize(plaintext.Reader(from), 1<<20)
 	return &exportReader{from: r, json: jsontext.NewDecoder(r, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))}
 }
 
@@ -81,7 +83,7 @@ func (x *exportReader) next() (lines []byte, count int, err error) {
 	for to.Len() < importBytes && count < importMessages && x.more() {
 		one, err := x.json.ReadValue()
 		if err != nil {
-			return nil, 0, fmt.Errorf("message %d is damaged, or cut off: %w", x.count+1, err)
+			return nil, 0, fmt.Errorf("message %d is damaged, or cut off: %w", x.count+1, cause(err))
 		}
 		x.count++
 		if _, err := jsonline.Parse(one); err != nil {
@@ -108,15 +110,15 @@ func (x *exportReader) more() bool {
 	return kind != jsontext.KindEndArray && kind != jsontext.KindEndObject
 }
 
-// begin skips a UTF-8 byte order mark and the opening bracket of an array.
+// cause strips the decoder's name, and its offsets in the converted text, from an error.
+func cause(err error) error { return cmp.Or(errors.Unwrap(err), err) }
+
+// begin skips the opening bracket of an array.
 func (x *exportReader) begin() error {
 	if x.begun {
 		return nil
 	}
 	x.begun = true
-	if mark, _ := x.from.Peek(3); string(mark) == "\xef\xbb\xbf" {
-		_, _ = x.from.Discard(3) // it was peeked, so this cannot fail
-	}
 	for {
 		c, err := x.from.ReadByte()
 		switch {
@@ -140,7 +142,7 @@ func (x *exportReader) begin() error {
 func (x *exportReader) end() error {
 	if x.list {
 		if _, err := x.json.ReadToken(); err != nil {
-			return fmt.Errorf("the list has no end behind message %d: %w", x.count, err)
+			return fmt.Errorf("the list has no end behind message %d: %w", x.count, cause(err))
 		}
 		x.list = false
 	}
