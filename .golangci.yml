@@ -348,7 +348,7 @@ linters:
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-sealing:
           {list-mode: lax, files: ["**/broker/sealing/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/redact$,
+           allow: [github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/broker/redact$,
              github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/topology$,
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-usage:

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/warrenmq/warren/broker/plaintext"
 )
 
 // Master is a Service whose keys are in this process, read from a file or a command's output. The first key wraps; the others only unwrap.
@@ -54,7 +56,7 @@ var errMaster = errors.New("a key is 32 random octets, as they are or in Base64;
 func parseMaster(text []byte) (keys []masterKey, err error) {
 	list := [][]byte{text}
 	if len(text) != keySize {
-		list = bytes.Fields(text)
+		list = bytes.Fields(plaintext.Of(text))
 		for i, line := range list {
 			if list[i], err = base64.StdEncoding.DecodeString(string(line)); err != nil {
 				return nil, errMaster

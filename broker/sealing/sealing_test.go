@@ -224,6 +224,21 @@ func TestMasterKeys(t *testing.T) {
 	}
 }
 
+// TestAMasterKeyFromAnyEditor is the same key. A raw key may begin like a byte order mark.
+func TestAMasterKeyFromAnyEditor(t *testing.T) {
+	raw := "\xff\xfe" + strings.Repeat("k", 30)
+	want, err := parseMaster([]byte(raw))
+	if err != nil {
+		t.Fatal(err)
+	}
+	line := base64.StdEncoding.EncodeToString([]byte(raw)) + "\r\n"
+	for _, text := range []string{line, "\ufeff" + line, "\xfe\xff" + strings.TrimSuffix(strings.ReplaceAll(line, "", "\x00"), "\x00")} {
+		if got, err := parseMaster([]byte(text)); err != nil || len(got) != 1 || got[0].name != want[0].name {
+			t.Errorf("%q: %d keys, %v", text, len(got), err)
+		}
+	}
+}
+
 func BenchmarkSealAndOpen(b *testing.B) {
 	v, _ := opened(b, masterOf(b, 1), "v")
 	for _, size := range []int{16, 1024} {

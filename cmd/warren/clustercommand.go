@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/warrenmq/warren/broker/plaintext"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
@@ -225,7 +226,7 @@ func (c *clusterCall) join() error {
 		if err != nil {
 			return err
 		}
-		text = string(data)
+		text = string(plaintext.Of(data))
 	}
 	t, err := authority.ParseToken(text)
 	if err != nil {

@@ -114,7 +114,7 @@ func TestACertificateIsRenewed(t *testing.T) {
 	command(t, append([]string{"cluster", "init"}, first...)...)
 	a := run(t, dir, append(first, "--metrics-listen", "")...)
 	token := strings.TrimSpace(command(t, "cluster", "token", "--data-dir", filepath.Join(dir, "n1")))
-	command(t, append([]string{"cluster", "join", token, at[0]}, second...)...)
+	command(t, append([]string{"cluster", "join", "@" + write(t, dir, "token", "\ufeff"+token+"\r\n"), at[0]}, second...)...)
 	b := run(t, dir, append(second, "--metrics-listen", "")...)
 	for _, p := range []*process{a, b} {
 		eventually(t, "its certificate is renewed twice", func() bool {

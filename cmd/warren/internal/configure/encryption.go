@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/warrenmq/warren/broker/plaintext"
 	"github.com/warrenmq/warren/broker/redact"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/settings"
@@ -66,7 +67,7 @@ func openTransit(v *settings.Values, at string) (sealing.Service, error) {
 				return v.Text("encryption.transit.token"), nil
 			}
 			text, err := os.ReadFile(file)
-			return strings.TrimSpace(string(text)), err
+			return strings.TrimSpace(string(plaintext.Of(text))), err
 		},
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()

@@ -44,8 +44,10 @@ func TestEncryptedValues(t *testing.T) {
 	for _, c := range []struct{ make, read string }{{"encrypt_conf_value", "decrypt_conf_value"}, {"encode", "decode"}} {
 		for _, options := range [][]string{nil, {"--cipher", "aes_256_cbc", "--hash", "sha512", "--iterations", "1000"}} {
 			made, _ := say("", append([]string{c.make, "sécret", "pass"}, options...)...)
-			if back, _ := say("pass\n", append([]string{c.read, made}, options...)...); back != "sécret" {
-				t.Errorf("%s %q: %s became %s", c.make, options, made, back)
+			for _, passphrase := range []string{"pass\n", "\ufeffpass\r\n", "\xff\xfep\x00a\x00s\x00s\x00"} {
+				if back, _ := say(passphrase, append([]string{c.read, made}, options...)...); back != "sécret" {
+					t.Errorf("%s %q with %q: %s became %s", c.make, options, passphrase, made, back)
+				}
 			}
 			if said, code := say("", append([]string{c.read, made, "wrong"}, options...)...); code != exitUnavailable || !strings.Contains(said, "passphrase") {
 				t.Errorf("%s with another passphrase: %d %s", c.read, code, said)

@@ -58,7 +58,7 @@ func (f *fakeAPI) run(tool string, args ...string) (stdout, stderr string, code 
 	f.t.Helper()
 	var out, errs strings.Builder
 	code = Run(Invocation{
-		Tool: tool, Args: args, Stdin: strings.NewReader("secret \r\n"), Stdout: &out, Stderr: &errs, Version: "v", Compatible: "4.3.6",
+		Tool: tool, Args: args, Stdin: strings.NewReader("\ufeffsecret \r\n"), Stdout: &out, Stderr: &errs, Version: "v", Compatible: "4.3.6",
 		Getenv: func(name string) string {
 			if name == variableURL {
 				return strings.Replace(f.server.URL, "http://", "http://guest:guest@", 1)
@@ -206,7 +206,7 @@ func TestWhatIsAsked(t *testing.T) {
 		`set_vhost_limits -p v {"max-queues":2}`:   `PUT /api/parameters/vhost-limits/v/limits {"value":{"max-queues":2}}`,
 		"add_vhost new --description d --tags a,b": `PUT /api/vhosts/new {"description":"d","tags":"a,b"}`,
 		`set_policy --priority 7 --apply-to queues p ^q {"max-length":1}`: `PUT /api/policies/%2F/p {"apply-to":"queues","definition":{"max-length":1},"pattern":"^q","priority":7}`,
-		"import_definitions": "POST /api/definitions secret \r\n",
+		"import_definitions": "POST /api/definitions \ufeffsecret \r\n",
 	} {
 		f.asked, f.bodies = nil, nil
 		_, stderr, code := f.run("rabbitmqctl", strings.Fields(args)...)

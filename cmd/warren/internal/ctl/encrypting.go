@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/plaintext"
 	"github.com/warrenmq/warren/broker/settings"
 )
 
@@ -62,7 +63,7 @@ func (c *call) passphrase() (string, error) {
 	if err != nil {
 		return "", fail(exitUnavailable, "%v", err)
 	}
-	first, _, _ := strings.Cut(string(text), "\n")
+	first, _, _ := strings.Cut(string(plaintext.Of(text)), "\n")
 	if first = strings.TrimRight(first, "\r"); first == "" {
 		return "", fail(exitUsage, "there is no passphrase: it is the second argument, or the first line of the standard input")
 	}

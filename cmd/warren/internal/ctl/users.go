@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/plaintext"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -145,7 +146,7 @@ func (c *call) password() (string, error) {
 
 // typedPassword reads a password from a line of standard input. As in RabbitMQ, spaces around it do not count.
 func (c *call) typedPassword() (string, error) {
-	line, err := bufio.NewReader(c.Stdin).ReadString('\n')
+	line, err := bufio.NewReader(plaintext.Reader(c.Stdin)).ReadString('\n')
 	if line = strings.TrimSpace(line); line == "" {
 		return "", errors.Join(fail(exitData, "the password is empty"), err)
 	}
