@@ -231,19 +231,21 @@ func setProperty(l *protocol.PropertyList, name string, value any) error {
 		}
 		*into = t.Raw()
 		return nil
+	case *uint8:
+		return setNumber(into, value)
+	case *uint64:
+		return setNumber(into, value)
 	}
+	return errors.New("there is no such property")
+}
+
+func setNumber[N uint8 | uint64](into *N, value any) error {
 	number, _ := value.(json.Number)
 	n, err := strconv.ParseUint(number.String(), 10, 64)
-	if err != nil {
-		return err
+	if most := uint64(^N(0)); err != nil || n > most {
+		return fmt.Errorf("write a number from 0 to %d, without quotes or a point", most)
 	}
-	if small, is := into.(*uint8); is && n <= math.MaxUint8 {
-		*small = uint8(n)
-	} else if large, is := into.(*uint64); is {
-		*large = n
-	} else {
-		return errors.New("there is no such property, or it is too large")
-	}
+	*into = N(n)
 	return nil
 }
 
