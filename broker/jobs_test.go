@@ -278,6 +278,19 @@ func TestAnEmptyListIsNotTheWholeQueue(t *testing.T) {
 	}
 }
 
+func TestAMistypedMoveIsRefusedInPlainWords(t *testing.T) {
+	p := startMover(t, "{}")
+	for body, says := range map[string]string{
+		`[]`: "the body is an object", `{"match":5,"to":"nowhere"}`: "is a string", `{"messages":"1-1","to":"nowhere"}`: "a list of strings",
+		`{"to":5}`: "nowhere", `{"to":{"queue":5}}`: "nowhere", `{"to":{"qeue":"to"}}`: "qeue",
+	} {
+		status, data := p.try("ann", "POST", "/queues/a/from/moves", body)
+		if said := string(data); status != http.StatusBadRequest || !strings.Contains(said, says) || strings.Contains(said, "unmarshal") {
+			t.Errorf("%s: %d %s", body, status, said)
+		}
+	}
+}
+
 func TestOnlyAdministratorsExportBCC(t *testing.T) {
 	p := startMover(t, `{"BCC":["secret"]}`)
 	for user, want := range map[string]int{"guest": 1, "ann": 0} {

@@ -60,7 +60,10 @@ func (t *To) UnmarshalJSON(data []byte) error {
 	var p place
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&p); err != nil {
+	err := d.Decode(&p)
+	if _, mistyped := errors.AsType[*json.UnmarshalTypeError](err); mistyped {
+		return errTo
+	} else if err != nil {
 		return fmt.Errorf("%w: %w", errTo, err)
 	}
 	if (p.Queue == nil) == (p.Exchange == nil) || p.Queue != nil && p.RoutingKey != nil {

@@ -86,7 +86,10 @@ func (q *request) task() (*jobs.Task, error) {
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&asked); err != nil {
+	err = d.Decode(&asked)
+	if _, mistyped := errors.AsType[*json.UnmarshalTypeError](err); mistyped {
+		return nil, api.BadRequest(`the body is an object, in which "match" is a string and "messages" a list of strings`)
+	} else if err != nil {
 		return nil, api.BadRequest(err.Error())
 	}
 	match, named := asked.Match.value, asked.Messages.value
