@@ -282,7 +282,7 @@ func TestAMistypedMoveIsRefusedInPlainWords(t *testing.T) {
 	p := startMover(t, "{}")
 	for body, says := range map[string]string{
 		`[]`: "the body is an object", `{"match":5,"to":"nowhere"}`: "is a string", `{"messages":"1-1","to":"nowhere"}`: "a list of strings",
-		`{"to":5}`: "nowhere", `{"to":{"queue":5}}`: "nowhere", `{"to":{"qeue":"to"}}`: "qeue",
+		`{"to":5}`: "nowhere", `{"to":{"queue":5}}`: "nowhere", `{"to":{"qeue":"to"}}`: "qeue", ``: "the body is not JSON",
 	} {
 		status, data := p.try("ann", "POST", "/queues/a/from/moves", body)
 		if said := string(data); status != http.StatusBadRequest || !strings.Contains(said, says) || strings.Contains(said, "unmarshal") {

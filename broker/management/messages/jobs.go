@@ -77,7 +77,7 @@ func (q *request) task() (*jobs.Task, error) {
 		return nil, err
 	}
 	if _, err := api.Decode(data); err != nil { // the decoder below ignores what follows a stray brace
-		return nil, api.BadRequest(err.Error())
+		return nil, api.BadRequest("the body is not JSON: " + err.Error())
 	}
 	var asked struct {
 		Match    given[string]   `json:"match"`
