@@ -3,10 +3,7 @@ package tokens
 import (
 	"cmp"
 	"context"
-	"crypto"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -16,18 +13,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/MicahParks/jwkset"
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/redact"
-	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // Issuer is a signer of tokens. Create one with NewIssuer.
 type Issuer struct {
 	IssuerConfig
-	given []jwkset.JWK // from files
+	given []signingKey // from files
 	http  http.Client
 
 	turn    chan struct{} // a lock, held while keys are fetched
@@ -67,7 +62,7 @@ func (c IssuerConfig) About() string {
 
 // keys are an issuer's signing keys, and when they were fetched.
 type keys struct {
-	all []jwkset.JWK
+	all []signingKey
 	at  time.Time // also set by a failed attempt
 	err error     // why that attempt failed
 }
@@ -109,28 +104,6 @@ func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
 // HasKeys reports whether the issuer has keys from files, which need no fetching.
 func (i *Issuer) HasKeys() bool { return len(i.given) > 0 }
 
-func readKey(file, id string) (key jwkset.JWK, err error) {
-	text, err := pemfile.Read(file)
-	if err != nil {
-		return key, err
-	}
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return key, errors.New("it holds nothing in PEM")
-	}
-	var raw any
-	if block.Type == "CERTIFICATE" {
-		certificate, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return key, err
-		}
-		raw = certificate.PublicKey
-	} else if raw, err = jwkset.LoadX509KeyInfer(block); err != nil {
-		return key, errors.New("it holds no key")
-	}
-	return jwkset.NewJWKFromKey(raw, jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: id}, Marshal: jwkset.JWKMarshalOptions{Private: true}})
-}
-
 // verify checks a token's signature and returns its claims. It does not check the validity period.
 func (i *Issuer) verify(ctx context.Context, token string) (jwt.MapClaims, error) {
 	claims, err := i.parse(token, i.given)
@@ -149,7 +122,7 @@ func (i *Issuer) verify(ctx context.Context, token string) (jwt.MapClaims, error
 				claims, err = i.parse(token, fresh.all)
 			}
 		}
-		if !errors.Is(err, jwkset.ErrKeyNotFound) {
+		if !errors.Is(err, errNoKey) {
 			return claims, refuse(err)
 		}
 	}
@@ -169,7 +142,7 @@ func refuse(err error) error {
 	return auth.Refused("the token is not taken: " + strings.ReplaceAll(err.Error(), "\n", ", "))
 }
 
-func (i *Issuer) parse(token string, from []jwkset.JWK) (jwt.MapClaims, error) {
+func (i *Issuer) parse(token string, from []signingKey) (jwt.MapClaims, error) {
 	options := []jwt.ParserOption{jwt.WithoutClaimsValidation(), jwt.WithPaddingAllowed()}
 	if len(i.Algorithms) > 0 {
 		options = append(options, jwt.WithValidMethods(i.Algorithms))
@@ -180,38 +153,6 @@ func (i *Issuer) parse(token string, from []jwkset.JWK) (jwt.MapClaims, error) {
 		return findKeys(from, cmp.Or(id, i.DefaultKey), t.Method.Alg())
 	})
 	return claims, err
-}
-
-// namedCurve is EdDSA under the name of its curve (RFC 9864).
-type namedCurve struct{ jwt.SigningMethod }
-
-// Alg implements jwt.SigningMethod.
-func (namedCurve) Alg() string { return "Ed25519" }
-
-func init() {
-	method := namedCurve{jwt.SigningMethodEdDSA}
-	jwt.RegisterSigningMethod(method.Alg(), func() jwt.SigningMethod { return method })
-}
-
-// findKeys returns the keys for an algorithm that have an id, which several may share (RFC 7517, 4.5). "" is any id.
-func findKeys(from []jwkset.JWK, id, algorithm string) (found jwt.VerificationKeySet, err error) {
-	if algorithm == (namedCurve{}).Alg() { // its keys are kept under the older name
-		algorithm = jwkset.AlgEdDSA.String()
-	}
-	for _, one := range from {
-		if about := one.Marshal(); id != "" && about.KID != id || about.ALG != "" && about.ALG.String() != algorithm {
-			continue
-		}
-		key := one.Key()
-		if private, is := key.(crypto.Signer); is {
-			key = private.Public()
-		}
-		found.Keys = append(found.Keys, key)
-	}
-	if found.Keys == nil {
-		err = fmt.Errorf("%w: the issuer has none with the kid %q for the alg %s", jwkset.ErrKeyNotFound, id, algorithm)
-	}
-	return found, err
 }
 
 // renew refreshes stale keys, unless a fetch is in progress. If that fails, the old keys stay for another keysTime.
@@ -285,25 +226,6 @@ func (i *Issuer) load(ctx context.Context) (*keys, error) {
 		return nil, fmt.Errorf("%s has no key", redact.URLs(at))
 	}
 	return fresh, nil
-}
-
-// parseKey reads a key of a key set. Only its numbers, id and algorithm count: issuers write the other fields in ways of their own.
-// A shared secret is an error, since anybody can fetch it.
-func parseKey(raw json.RawMessage) (jwkset.JWK, error) {
-	var k struct{ KTY, KID, ALG, CRV, N, E, X, Y string }
-	if err := json.Unmarshal(raw, &k); err != nil {
-		return jwkset.JWK{}, err
-	}
-	switch k.ALG {
-	case "SHA256withRSA": // older versions of UAA
-		k.ALG = "RS256"
-	case namedCurve{}.Alg():
-		k.ALG = jwkset.AlgEdDSA.String()
-	case k.KTY: // it names no algorithm
-		k.ALG = ""
-	}
-	key := jwkset.JWKMarshal{KTY: jwkset.KTY(k.KTY), KID: k.KID, ALG: jwkset.ALG(k.ALG), CRV: jwkset.CRV(k.CRV), N: k.N, E: k.E, X: k.X, Y: k.Y}
-	return jwkset.NewJWKFromMarshal(key, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
 }
 
 // discover returns the issuer's endpoints, and fetches them if they are not known.
