@@ -238,9 +238,7 @@ func (p *Publisher) Count(r *routing.Route) {
 		p.counted = append(p.counted, k)
 	}
 	k.in++
-	for i := range r.Groups {
-		k.out += uint64(len(r.Groups[i].Queues))
-	}
+	k.out += r.Copies()
 }
 
 // FlushCounts adds the counts gathered since the last call to the Board.

@@ -55,6 +55,14 @@ func (g *GroupQueues) Early(c *topology.Catalog) bool {
 // Empty reports whether the message goes nowhere.
 func (r *Route) Empty() bool { return len(r.Groups) == 0 }
 
+// Copies returns the number of queues that get the message.
+func (r *Route) Copies() (n uint64) {
+	for i := range r.Groups {
+		n += uint64(len(r.Groups[i].Queues))
+	}
+	return n
+}
+
 // Message is the part of a message that routing uses.
 type Message struct {
 	matching.Message

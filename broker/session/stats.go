@@ -113,21 +113,62 @@ func (s *Session) closeTallies() {
 
 // count counts a message that a channel has published. For a direct reply, route is replied.
 func (r *reader) count(c *channel, route *routing.Route) {
-	if !c.counted {
-		c.counted = true
-		r.counted = append(r.counted, c)
+	r.mark(c)
+	r.sizes.Note(len(c.content.body))
+	if c.tx != nil {
+		c.tx.count(c, route)
+		return
 	}
 	c.counts[stats.Publish]++
-	r.sizes.Note(len(c.content.body))
 	if route.Unroutable {
-		kind := stats.DropUnroutable
-		if c.content.Mandatory {
-			kind = stats.ReturnUnroutable
-		}
+		kind := c.unroutableKind()
 		c.counts[kind]++
 		r.countLost(c.content.Exchange, kind)
 	}
 	r.publisher.Count(route)
+}
+
+// mark records that a channel's tally needs updating.
+func (r *reader) mark(c *channel) {
+	if !c.counted {
+		c.counted = true
+		r.counted = append(r.counted, c)
+	}
+}
+
+// unroutableKind returns the counter for the channel's current message if it has no route.
+func (c *channel) unroutableKind() stats.Kind {
+	if c.content.Mandatory {
+		return stats.ReturnUnroutable
+	}
+	return stats.DropUnroutable
+}
+
+// count counts the channel's current message for the commit.
+func (t *transaction) count(c *channel, route *routing.Route) {
+	counts := t.counts[string(c.content.Exchange)]
+	if counts == nil {
+		counts = &stats.Counts{}
+		t.counts[string(c.content.Exchange)] = counts
+	}
+	counts[stats.PublishIn]++
+	counts[stats.PublishOut] += route.Copies()
+	if route.Unroutable {
+		counts[c.unroutableKind()]++
+	}
+}
+
+// countCommitted counts the messages of a transaction, for their channel and their exchanges.
+func (r *reader) countCommitted(c *channel, t *transaction) {
+	r.mark(c)
+	board := r.env.Registry.Board
+	for exchange, counts := range t.counts {
+		board.Exchange(r.vhost, exchange).Add(counts)
+		board.Flow.Routed.Add(counts[stats.PublishOut])
+		c.counts[stats.Publish] += counts[stats.PublishIn]
+		c.counts[stats.ReturnUnroutable] += counts[stats.ReturnUnroutable]
+		c.counts[stats.DropUnroutable] += counts[stats.DropUnroutable]
+	}
 }
 
 // replied is the route by which a direct reply is counted: as routed, though to no queue.

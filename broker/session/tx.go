@@ -9,6 +9,7 @@ import (
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
+	"github.com/warrenmq/warren/broker/stats"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -25,6 +26,8 @@ type transaction struct {
 	messages int64             // published, excluding direct replies
 	bytes    int               // of all parts
 	claimed  int               // bytes claimed from the Transactions budget
+
+	counts map[string]*stats.Counts // by exchange; they enter the statistics at the commit
 
 	sequences sequences     // of its numbered messages
 	previous  sequences     // of the commit before it, which may still fail the channel
@@ -60,7 +63,7 @@ func (t *transaction) partFor(size int) *txPart {
 }
 
 func newTransaction() *transaction {
-	return &transaction{answers: map[txAnswer]bool{}}
+	return &transaction{answers: map[txAnswer]bool{}, counts: map[string]*stats.Counts{}}
 }
 
 func (r *reader) txSelect(c *channel) {
@@ -220,6 +223,7 @@ func (r *reader) txCommit(c *channel) {
 		r.fail(c, refusal, protocol.TxCommitID)
 		return
 	}
+	r.countCommitted(c, t)
 	for i := range t.replies {
 		r.env.Replies.Reply(r.vhost, &t.replies[i].Message, t.replies[i].more)
 	}
