@@ -125,6 +125,7 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	g.removing, g.dooms, g.deletions = map[queue.ID]bool{}, map[queue.ID]int{}, map[queue.ID]*deletion{}
 	g.set = queue.NewSet(func(index uint64, bytes int64) { g.log.Account(index, bytes) })
 	g.set.Deleted, g.set.Spill = g.deleted, g.handle
+	g.set.Now = func() int64 { return g.log.Now() }
 	if hooks.Deaths != nil {
 		g.set.Died = g.died
 	}

@@ -24,7 +24,7 @@ func (q *queueRow) messages() float64 { return float64(q.info.Messages()) }
 
 func (q *queueRow) bytes() float64 { return float64(q.info.MessageBytes()) }
 
-func (q *queueRow) capacity() float64 { return q.info.Capacity() }
+func (q *queueRow) capacity() float64 { return q.info.Capacity }
 
 // overTypes adds up a counter over all queue types, including deleted queues.
 func overTypes(k stats.Kind) func(*nodeView) float64 {
@@ -47,7 +47,7 @@ var queueFamilies = []family[queueRow]{
 		{"queue_consumers", gauge, "Consumers of a queue", func(q *queueRow) float64 { return float64(q.info.Consumers) }, nil},
 	}},
 	{"queue_metrics", []metric[queueRow]{
-		{"queue_consumer_capacity", gauge, "Share of the consumers that have room for a message", (*queueRow).capacity, nil},
+		{"queue_consumer_capacity", gauge, "Share of the last seconds in which no message has waited for a consumer", (*queueRow).capacity, nil},
 		{"queue_consumer_utilisation", gauge, "The older name of the consumer capacity", (*queueRow).capacity, nil},
 		{"queue_process_memory_bytes", gauge, "Memory that a queue takes, without bodies", func(q *queueRow) float64 { return float64(q.info.MemoryBytes()) }, nil},
 		{"queue_messages_ram", gauge, "Ready and unacknowledged messages that are indexed in memory", func(q *queueRow) float64 { return q.unlessStream(q.messages()) }, nil},

@@ -21,7 +21,7 @@ func (h *alarms) first() *queue {
 func (h *alarms) set(q *queue, at int64) {
 	isIn := q.armed != 0
 	if q.armed = at; isIn {
-		heap.Fix(h, q.place)
+		heap.Fix(h, int(q.place))
 	} else {
 		heap.Push(h, q)
 	}
@@ -30,7 +30,7 @@ func (h *alarms) set(q *queue, at int64) {
 // remove removes a queue if it is in the heap.
 func (h *alarms) remove(q *queue) {
 	if q.armed != 0 {
-		heap.Remove(h, q.place)
+		heap.Remove(h, int(q.place))
 		q.armed, q.place = 0, 0
 	}
 }
@@ -44,11 +44,11 @@ func (h *alarms) Less(i, j int) bool {
 
 func (h *alarms) Swap(i, j int) {
 	h.items[i], h.items[j] = h.items[j], h.items[i]
-	h.items[i].place, h.items[j].place = i, j
+	h.items[i].place, h.items[j].place = int32(i), int32(j)
 }
 
 func (h *alarms) Push(q any) {
-	q.(*queue).place = len(h.items)
+	q.(*queue).place = int32(len(h.items))
 	h.items = append(h.items, q.(*queue))
 }
 

@@ -9,8 +9,8 @@ type Info struct {
 	Priorities               []int64 // ready messages that were never delivered, by priority, where there are several
 	Segments                 uint64  // number of segments of a stream
 	Stats                    Stats
-	SingleTag, ExclusiveTag  string // of the single active consumer, and of the exclusive one
-	Open                     int    // consumers that currently have capacity for a message
+	SingleTag, ExclusiveTag  string  // of the single active consumer, and of the exclusive one
+	Capacity                 float64 // share of the last seconds in which no message has waited for a consumer
 }
 
 // MessageBytes is the size of what Messages counts.
@@ -19,17 +19,6 @@ func (i *Info) MessageBytes() int64 {
 		return i.ReadyBytes + i.UnackedBytes + i.DeadBytes
 	}
 	return i.ReadyBytes + i.UnackedBytes
-}
-
-// Capacity is the fraction of the consumers that can accept a message. It is 1 if some can and no message is waiting.
-func (i *Info) Capacity() float64 {
-	switch {
-	case i.Open == 0:
-		return 0
-	case i.Ready == 0:
-		return 1
-	}
-	return float64(i.Open) / float64(i.Consumers)
 }
 
 // MemoryBytes estimates the memory that a queue uses. Bodies are not included: they are in the log and its cache.
@@ -50,7 +39,9 @@ func (s *Set) Info(id ID) (i Info, ok bool) {
 	if q == nil {
 		return i, false
 	}
-	return q.info(), true
+	i = q.info()
+	i.Capacity = s.capacity(q)
+	return i, true
 }
 
 func (q *queue) counts() Counts {
@@ -81,11 +72,6 @@ func (q *queue) info() Info {
 		Counts: counts, Returned: q.returned.Count, Delayed: q.waiting.Count, Dead: int64(q.outbox.Len()),
 		ReadyBytes: q.bytes + q.waiting.Bytes + q.stream.Bytes, UnackedBytes: unackedBytes, DeadBytes: q.outboxBytes,
 		Segments: uint64(q.stream.Segments()), Stats: q.stats,
-	}
-	for _, c := range q.consumers {
-		if c.open() {
-			i.Open++
-		}
 	}
 	if c := q.single; c != nil {
 		i.SingleTag = c.tag

@@ -29,12 +29,13 @@ type queue struct {
 	everUsed   bool  // has had a consumer, so auto-delete applies
 	scanning   bool  // a filtering stream reader has more messages to skip
 	deleted    bool  // lives on only until its outbox is empty
+	place      int32 // index in alarms, if armed
 	lastUsed   int64 // time of the last use, for expiry
 	overdue    int64 // the earliest time at which an ack timeout may expire; 0: none
 	outboxNext uint64
 
-	armed int64 // time of its next alarm; 0: none
-	place int   // index in alarms, if armed
+	armed int64      // time of its next alarm; 0: none
+	waits *waitShare // nil: no message has waited for these consumers
 	stats Stats
 
 	*extras // shared until ownExtras is called, which must precede any write

@@ -113,6 +113,7 @@ func (p *Purge) apply(s *Set) {
 		dropped += s.dropLetters(q)
 	}
 	s.answer(p.Request, Done, uint64(dropped))
+	q.noteWaits(s.now)
 	s.arm(q)
 }
 

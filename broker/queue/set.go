@@ -32,6 +32,8 @@ type Set struct {
 	// Spill is lent the effects so far, between two batches, once there are EffectsMax. Apply does not return those. It may read the state.
 	// Nil: Apply returns all.
 	Spill func([]Effect)
+	// Now returns log time for Info, which is asked between entries. Apply does not call it. Nil: the time of the last entry.
+	Now func() int64
 
 	queues            map[ID]*queue
 	sessions          map[SessionKey]*session
@@ -249,6 +251,7 @@ func (s *Set) processForReaders(q *queue, readers []*consumer) {
 	s.checkout(q)
 	s.expire(q)
 	s.limit(q)
+	q.noteWaits(s.now)
 	s.arm(q)
 }
 

@@ -82,7 +82,7 @@ func allMessages(_ *topology.Queue, i *queue.Info) any { return i.Messages() }
 
 func allBytes(_ *topology.Queue, i *queue.Info) any { return i.MessageBytes() }
 
-func capacity(_ *topology.Queue, i *queue.Info) any { return share(i.Capacity()) }
+func capacity(_ *topology.Queue, i *queue.Info) any { return share(i.Capacity) }
 
 func ifDurable(of counter) counter {
 	return func(q *topology.Queue, i *queue.Info) any {
