@@ -59,11 +59,11 @@ func (s *API) describe(o api.Object, q *topology.Queue, n *queueNumbers, detail 
 		return
 	}
 	s.addQueueStats(o, q, n, a)
-	if detail == inFull {
+	if detail == inFull || n.SingleTag != "" { // a list has no nulls
 		o["single_active_consumer_tag"] = tagOrNull(n.SingleTag)
-		if q.Type == classicType {
-			o["exclusive_consumer_tag"] = tagOrNull(n.ExclusiveTag)
-		}
+	}
+	if q.Type == classicType && (detail == inFull || n.ExclusiveTag != "") {
+		o["exclusive_consumer_tag"] = tagOrNull(n.ExclusiveTag)
 	}
 }
 

@@ -148,7 +148,7 @@ func queuesListed(c *call) ([]object, error) {
 	return rows, err
 }
 
-// addSoleConsumers adds the exclusive or single active consumer to each queue, because the API's queue list omits them.
+// addSoleConsumers adds the exclusive or single active consumer to each queue, with its channel, which the API's queue list omits.
 func addSoleConsumers(c *call, rows []object) error {
 	sole, err := fetchMatching(c, api("consumers", c.host()), func(o object) bool { return o["exclusive"] == true || o["activity_status"] == "single_active" })
 	byQueue := map[any]object{}
