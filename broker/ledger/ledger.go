@@ -11,6 +11,7 @@ package ledger
 
 import (
 	"fmt"
+	"iter"
 	"math/bits"
 	"slices"
 	"sort"
@@ -144,6 +145,20 @@ func (l *Ledger[T]) From(number uint64, visit func(c *Chunk[T]) bool) bool {
 		}
 	}
 	return true
+}
+
+// Numbers yields the open numbers from..to, in order.
+func (l *Ledger[T]) Numbers(from, to uint64) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for i := l.find(from); i < len(l.chunks) && l.chunks[i].First <= to; i++ {
+			c := &l.chunks[i]
+			for open := c.Open & window(c.First, from, to); open != 0; open &= open - 1 {
+				if !yield(c.First + uint64(bits.TrailingZeros64(open))) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // All reports whether holds is true of the items of all open numbers from..to.

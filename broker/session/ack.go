@@ -52,7 +52,9 @@ func (w *writer) acknowledge(a *ack) {
 		return
 	}
 	if o.tx != nil {
-		o.tx.add(from, min(to, o.next-1), a)
+		to = min(to, o.next-1)
+		o.tx.count(&o.unacked, to, a)
+		o.tx.add(from, to, a)
 		w.mark(o)
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -17,12 +18,19 @@ type txAnswer struct{ group, number uint64 }
 // txAcks holds a channel's acknowledgements since the last commit. owner: writer
 type txAcks struct {
 	acks    []txAck
-	tags    queue.Numbers     // the tags that acks cover
+	tags    queue.Numbers // the tags that acks cover
+	shown   txAckCounts
 	answers int               // other answers that the commit waits for
 	coming  map[txAnswer]bool // answers outstanding for its messages
 	refused bool
 	later   bool // acks wait until coming is empty
 	done    func()
+}
+
+// txAckCounts is what statistics show of a transaction's acknowledgements.
+type txAckCounts struct {
+	settled, acked int    // deliveries; those among them that were not rejected
+	below          uint64 // all lower tags are counted
 }
 
 type txAck struct {
@@ -226,6 +234,24 @@ func (t *txAcks) gaps() iter.Seq2[uint64, uint64] {
 	}
 }
 
+// count counts the deliveries up to the tag to that a is the first to settle. It precedes add.
+func (t *txAcks) count(unacked *ledger.Ledger[delivered], to uint64, a *ack) {
+	n := 1
+	if a.multiple {
+		n = 0
+		for tag := range unacked.Numbers(t.shown.below, to) {
+			if !t.tags.Has(tag) {
+				n++
+			}
+		}
+		t.shown.below = to + 1
+	}
+	t.shown.settled += n
+	if a.method == protocol.BasicAckID {
+		t.shown.acked += n
+	}
+}
+
 // add records that the tags from..to were acknowledged.
 func (t *txAcks) add(from, to uint64, a *ack) {
 	t.tags.AddSpan(from, to)
@@ -239,6 +265,6 @@ func (t *txAcks) add(from, to uint64, a *ack) {
 // forget returns the acknowledgements and clears them.
 func (t *txAcks) forget() []txAck {
 	acks := t.acks
-	t.acks, t.tags = nil, queue.Numbers{}
+	t.acks, t.tags, t.shown = nil, queue.Numbers{}, txAckCounts{}
 	return acks
 }

@@ -254,11 +254,13 @@ func (w *writer) flushCounts() {
 		w.totals.Add(&o.counts)
 		t.answered.Add(o.counts[stats.Confirm] + o.nacked)
 		o.counts, o.nacked = stats.Counts{}, 0
-		t.unacked.Store(int64(o.unacked.Len()))
-		t.consumers.Store(int64(len(o.consumers)))
+		unacked := o.unacked.Len()
 		if o.tx != nil {
-			t.uncommitted.Store(int64(len(o.tx.acks)))
+			unacked = max(unacked-o.tx.shown.settled, 0)
+			t.uncommitted.Store(int64(o.tx.shown.acked))
 		}
+		t.unacked.Store(int64(unacked))
+		t.consumers.Store(int64(len(o.consumers)))
 	}
 	clear(w.counted)
 	w.counted = w.counted[:0]

@@ -1,6 +1,8 @@
 package compat
 
 import (
+	"errors"
+	"slices"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -54,4 +56,41 @@ func TestConsumerCapacityFallsOnlyWhenMessagesWait(t *testing.T) {
 		capacity, _ := follow(m.get(path), "consumer_capacity").(float64)
 		return capacity > 0 && capacity < 0.9
 	})
+}
+
+// TestUncommittedAcksCountMessages, except rejected ones. The channel shows neither as unacknowledged.
+func TestUncommittedAcksCountMessages(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	vhost, inPath := m.vhost()
+	c := m.enter(vhost)
+	m.must(created, put, "/queues/"+inPath+"/q", object{"durable": true})
+	c.fill("q", slices.Repeat([]string{"m"}, 200)...)
+	c.nextBodies(c.consumeWith("q", "worker", false, nil), 200)
+	shown := func(uncommitted, unacked float64) {
+		t.Helper()
+		m.shows(uncommitted, "/vhosts/"+inPath+"/channels", 0, "acks_uncommitted")
+		m.shows(unacked, "/vhosts/"+inPath+"/channels", 0, "messages_unacknowledged")
+	}
+	c.must(c.Ack(2, false), "basic.ack")
+	c.must(errors.Join(c.Tx(), c.Ack(190, true), c.TxRollback()), "a rollback")
+	c.must(errors.Join(c.Ack(4, false), c.Ack(5, false), c.Ack(70, true), c.Reject(100, false), c.Ack(180, false), c.Nack(150, true, false)), "acks")
+	shown(70, 49)
+	c.must(errors.Join(c.TxCommit(), c.Ack(0, true)), "a commit")
+	shown(49, 0)
+}
+
+func TestTheListOfQueuesNamesSoleConsumers(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	vhost, inPath := m.vhost()
+	c := m.enter(vhost)
+	c.since4()
+	m.must(created, put, "/queues/"+inPath+"/a", object{"durable": true, "arguments": object{"x-single-active-consumer": true}})
+	m.must(created, put, "/queues/"+inPath+"/b", object{"durable": true})
+	c.consumeWith("a", "active", false, nil)
+	_, err := c.Consume("b", "exclusive", false, true, false, false, nil)
+	c.must(err, "basic.consume")
+	m.shows("active", "/queues/"+inPath, 0, "single_active_consumer_tag")
+	m.shows("exclusive", "/queues/"+inPath, 1, "exclusive_consumer_tag")
 }
