@@ -74,7 +74,31 @@ func (b *Broker) tellAlarm(alarm limits.Kind, set bool) {
 	if set {
 		name = "alarm.set"
 	}
-	b.announcer.announcer.Load().Tell(name, "", func() protocol.Table {
-		return protocol.Table{{Key: "alarm", Value: alarm.String()}, {Key: "node", Value: b.config.NodeName}}
+	b.tell(name, protocol.Table{
+		{Key: "source", Value: alarm.String()}, {Key: "node", Value: b.config.NodeName},
+		{Key: "alarm", Value: alarm.String()}, // the first release's name for source
 	})
+}
+
+// announcingDrain returns drain with the events of maintenance mode.
+func (b *Broker) announcingDrain(drain func(context.Context, bool) error) func(context.Context, bool) error {
+	return func(ctx context.Context, on bool) error {
+		if err := drain(ctx, on); err != nil {
+			return err
+		}
+		node := protocol.Field{Key: "node", Value: b.config.NodeName}
+		if !on {
+			b.tell("maintenance.revived", protocol.Table{node})
+			return nil
+		}
+		for _, name := range []string{"maintenance.connections.closed", "maintenance.draining"} {
+			b.tell(name, protocol.Table{node, {Key: "reason", Value: "node is being put into maintenance"}})
+		}
+		return nil
+	}
+}
+
+// tell publishes an event about this node.
+func (b *Broker) tell(name string, fields protocol.Table) {
+	b.announcer.announcer.Load().Tell(name, "", func() protocol.Table { return fields })
 }

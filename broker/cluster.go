@@ -104,7 +104,7 @@ func (b *Broker) nodes() *cluster.Cluster {
 	if b.peers == nil {
 		alone := cluster.Alone(b.config.NodeName, b.config.Node)
 		known := alone.Nodes
-		alone.Drain = b.maintain
+		alone.Drain = b.announcingDrain(b.maintain)
 		alone.Nodes = func() []cluster.Node {
 			list := known()
 			list[0].Drained = b.drained.Load()
@@ -114,6 +114,7 @@ func (b *Broker) nodes() *cluster.Cluster {
 	}
 	nodes := b.config.Cluster.Nodes
 	nodes.Self, nodes.Members, nodes.Leader = b.config.Node, b.groups.membersOf, links.LeaderOf
+	nodes.Drain = b.announcingDrain(nodes.Drain)
 	nodes.Ask = func(ctx context.Context, node uint64, question []byte) ([]byte, error) {
 		return b.peers.Ask(ctx, node, peers.Request{Kind: peers.API, Body: question})
 	}

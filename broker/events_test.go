@@ -6,6 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -82,5 +86,42 @@ func TestAPolicyLeadsNoEventsAstray(t *testing.T) {
 		if got := b.Editor().Catalog().VHost("/").Exchange(name).Alternate; got != want {
 			t.Errorf("the alternate exchange of %s is %q", name, got)
 		}
+	}
+}
+
+// TestEventsOfTheNode have the headers that RabbitMQ's have.
+func TestEventsOfTheNode(t *testing.T) {
+	b := start(t, func(c *broker.Config) { c.NodeName = "rabbit@here" })
+	ch := confirming(t, b)
+	fill(t, ch, "events", nil, 0)
+	for _, key := range []string{"alarm.#", "maintenance.#"} {
+		ok(t, ch.QueueBind("events", key, "amq.rabbitmq.event", false, nil))
+	}
+	b.Alarms().Set(limits.Disk, true)
+	b.Alarms().Set(limits.Disk, false)
+	for _, order := range []string{"drain", "revive"} {
+		if status, said, err := b.CallAPI(t.Context(), "POST", "/api/warren/nodes/rabbit@here/"+order, nil); status/100 != 2 {
+			t.Fatalf("%s: %d %s %v", order, status, said, err)
+		}
+	}
+	events := must[<-chan amqp.Delivery](t)(confirming(t, b).Consume("events", "", true, false, false, false, nil))
+	for _, want := range []struct{ key, header, value string }{
+		{"alarm.set", "source", "disk"},
+		{"alarm.cleared", "source", "disk"},
+		{"maintenance.connections.closed", "reason", "node is being put into maintenance"},
+		{"maintenance.draining", "reason", "node is being put into maintenance"},
+		{"maintenance.revived", "node", "rabbit@here"},
+	} {
+		eventually(t, want.key, func() bool {
+			select {
+			case d := <-events:
+				if d.RoutingKey != want.key || d.Headers[want.header] != want.value {
+					t.Errorf("%s with %v, want %v", d.RoutingKey, d.Headers, want)
+				}
+				return true
+			default:
+				return false
+			}
+		})
 	}
 }

@@ -3,8 +3,10 @@ package session
 import (
 	"context"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/warrenmq/warren/broker/events"
 	"github.com/warrenmq/warren/broker/message"
@@ -59,6 +61,7 @@ func (s *Session) tellLogin(err error) {
 	}
 	s.tell(name, "", func() protocol.Table {
 		t := append(s.wire(), field("name", s.principal.Name()), field("connection_name", s.name), field("connection_type", "network"))
+		t = append(t, slices.DeleteFunc(TLSFields(s.secured()), func(f protocol.Field) bool { return f.Value == "" })...)
 		if err != nil {
 			t = append(t, field("error", "user '"+s.principal.Name()+"' - "+err.Error()))
 		}
@@ -71,21 +74,29 @@ func ChannelName(connection string, number uint16) string {
 	return connection + " (" + strconv.Itoa(int(number)) + ")"
 }
 
+// identity returns the event fields that say which connection this is.
+func (s *Session) identity() protocol.Table {
+	client := s.client.table.Decode()
+	t := protocol.Table{field("name", s.name), field("pid", s.name), field("node", s.env.Events.Name), field("client_properties", topology.Terms(client))}
+	name, _ := client.Get("connection_name")
+	if text, is := name.(string); is {
+		t = append(t, field("user_provided_name", text))
+	}
+	return t
+}
+
 func (s *Session) tellOpened() {
-	s.tell("connection.created", "", func() protocol.Table {
-		return append(s.wire(), field("name", s.name), field("pid", s.name), field("node", s.env.Events.Name), field("type", "network"),
-			field("user", s.principal.Name()), field("vhost", s.vhost), field("frame_max", int64(s.frameMax)),
-			field("channel_max", int64(s.channelMax)), field("connected_at", s.began.UnixMilli()), field("client_properties", topology.Terms(s.client.table.Decode())))
+	s.tell("connection.created", s.principal.Name(), func() protocol.Table {
+		_, port := address(s.conn.LocalAddr())
+		return slices.Concat(s.identity(), s.wire(), TLSFields(s.secured()), protocol.Table{
+			field("type", "network"), field("port", port), field("user", s.principal.Name()), field("vhost", s.vhost),
+			field("frame_max", int64(s.frameMax)), field("channel_max", int64(s.channelMax)), field("timeout", int64(s.heartbeat/time.Second)),
+			field("connected_at", s.began.UnixMilli()),
+		})
 	})
 }
 
-func (s *Session) tellClosed() {
-	s.tell("connection.closed", "", func() protocol.Table {
-		return protocol.Table{
-			field("name", s.name), field("pid", s.name), field("node", s.env.Events.Name), field("client_properties", topology.Terms(s.client.table.Decode())),
-		}
-	})
-}
+func (s *Session) tellClosed() { s.tell("connection.closed", "", s.identity) }
 
 func (s *Session) tellChannel(event string, number uint16) {
 	user := s.principal.Name()

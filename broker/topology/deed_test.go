@@ -89,6 +89,7 @@ func TestNoEventHidesAnother(t *testing.T) {
 	tells(put("a", "management", nil), "user.created user.tags.set")
 	tells(put("b", "management", map[string]int64{"max-channels": 1}), "user.password.changed user.tags.set user.limits.set")
 	tells(put("b", "administrator", nil), "user.tags.set user.limits.cleared")
+	tells(put("", "administrator", nil), "user.password.cleared user.tags.set")
 	tells(w.SetUserLimit(ctx, "imported", "max-channels", json.Number("2")), "user.limits.set")
 
 	tells(w.SetVHostLimit(ctx, "/", "max-queues", json.Number("1")), "parameter.set vhost.limits.set")

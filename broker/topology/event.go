@@ -167,6 +167,8 @@ func userEvents(t *transition, names []string, value []byte) (list []Event) {
 	switch {
 	case before == nil:
 		return []Event{{"user.created", protocol.Table{name}}, tags}
+	case before.PasswordHash != "" && r.PasswordHash == "":
+		list = []Event{{"user.password.cleared", protocol.Table{name}}, tags}
 	case before.PasswordHash != r.PasswordHash:
 		list = []Event{{"user.password.changed", protocol.Table{name}}, tags}
 	case !slices.Equal(before.Tags, r.Tags):

@@ -7,6 +7,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -78,6 +79,36 @@ func TestSessionsOfTLS(t *testing.T) {
 					t.Errorf("%q, TLS %x, connection %d: resumed %v", line, version, again, resumed)
 				}
 				s.must(conn.Close())
+			}
+		}
+	}
+}
+
+// TestEventsNameTheCertificate of a client, as the list of connections does.
+func TestEventsNameTheCertificate(t *testing.T) {
+	s := newSigner(t)
+	s.server()
+	e := enter(t, s.secure())
+	ch := e.channel("/")
+	_, err := ch.QueueDeclare("events", false, false, true, false, nil)
+	s.must(errors.Join(err, ch.QueueBind("events", "#", "amq.rabbitmq.event", false, nil)))
+	shown := s.sign("app", &x509.Certificate{Subject: pkix.Name{CommonName: "app"}})
+	conn, err := amqp.DialConfig("amqps://app:app@"+e.address("amqp/ssl"), amqp.Config{TLSClientConfig: s.trusting(shown)})
+	s.must(err)
+	defer conn.Close()
+	leaf := s.trusting(shown).Certificates[0].Leaf
+	for _, key := range []string{"user.authentication.success", "connection.created"} {
+		var d amqp.Delivery
+		eventually(t, key, func() bool {
+			d, _, _ = ch.Get("events", true)
+			return d.RoutingKey == key && d.Headers["ssl"] == true
+		})
+		for name, want := range map[string]string{
+			"ssl_protocol": "tlsv1.3", "peer_cert_subject": "CN=app", "peer_cert_issuer": "CN=authority",
+			"peer_cert_serial_number": strings.ToUpper(leaf.SerialNumber.Text(16)),
+		} {
+			if d.Headers[name] != want {
+				t.Errorf("%s: %s is %v, want %s", key, name, d.Headers[name], want)
 			}
 		}
 	}

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -317,4 +319,24 @@ func TestEventsOfDeletionsInOrder(t *testing.T) {
 	equal(t, "events", told, wanted)
 	equal(t, "who stops the vhost", d.Headers["user_who_performed_action"], any("rmq-internal"))
 	equal(t, "where the vhost is down", d.Headers["node"], follow(m.get("/overview"), "node"))
+}
+
+// TestEventsSayWhoHasConnected with the values that the list of connections shows: audit trails are made of them.
+func TestEventsSayWhoHasConnected(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	events := c.listen("amq.rabbitmq.event", "connection.*")
+	name := unique("application")
+	conn, err := amqp.DialConfig(brokerURL, amqp.Config{Heartbeat: 7 * time.Second, Properties: amqp.Table{"connection_name": name}})
+	c.must(err, "connection.open")
+	defer conn.Close()
+	headers := c.event(events, "connection.created", "user_provided_name", name).Headers
+	_, port, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	for key, want := range map[string]string{
+		"user": c.user(), "user_who_performed_action": c.user(), "port": port, "timeout": "7", "ssl": "false", "ssl_protocol": "", "peer_cert_subject": "",
+	} {
+		equal(t, key, fmt.Sprint(headers[key]), want)
+	}
+	c.must(conn.Close(), "connection.close")
+	c.event(events, "connection.closed", "user_provided_name", name)
 }

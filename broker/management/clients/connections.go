@@ -2,13 +2,11 @@ package clients
 
 import (
 	"cmp"
-	"crypto/tls"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/management/fields"
@@ -83,15 +81,16 @@ func (s *API) connectionObject(c *session.Session, a history.Ages) api.Object {
 		"client_properties": fields.Object(client), "connected_at": i.ConnectedAt.UnixMilli(),
 		"recv_cnt": i.PacketsIn, "send_cnt": i.PacketsOut, "send_pend": 0,
 		"reductions": 0, "reductions_details": api.Object{"rate": api.Float(0)}, "garbage_collection": Garbage(),
-		"ssl": i.TLS != nil, "ssl_protocol": nil, "ssl_key_exchange": nil, "ssl_cipher": nil, "ssl_hash": nil,
-		"peer_cert_subject": nil, "peer_cert_issuer": nil, "peer_cert_validity": nil, "peer_cert_serial_number": nil,
+		"ssl": i.TLS != nil,
 	}
 	s.history.AddConnection(o, &i, a)
 	if name != nil {
 		o["user_provided_name"] = fields.Value(name)
 	}
-	if i.TLS != nil {
-		addTLS(o, i.TLS)
+	for _, f := range session.TLSFields(i.TLS) {
+		if o[f.Key] = f.Value; f.Value == "" {
+			o[f.Key] = nil
+		}
 	}
 	if held := c.Held(); held != nil {
 		o["held_back_by"], o["held_back_ms"] = held.By.String(), time.Since(held.Since).Milliseconds()
@@ -112,33 +111,6 @@ func (s *API) connectionState(i *session.Info) string {
 		return "blocking" // it will be blocked when it publishes
 	}
 	return "running"
-}
-
-func addTLS(o api.Object, state *tls.ConnectionState) {
-	o["ssl_protocol"] = strings.ToLower(strings.ReplaceAll(tls.VersionName(state.Version), " ", "v"))
-	o["ssl_key_exchange"], o["ssl_cipher"], o["ssl_hash"] = suiteParts(state.CipherSuite)
-	if len(state.PeerCertificates) > 0 {
-		cert := state.PeerCertificates[0]
-		o["peer_cert_subject"], _ = auth.DistinguishedName(cert) // the form that EXTERNAL uses as the user name
-		o["peer_cert_issuer"], _ = auth.IssuerName(cert)
-		o["peer_cert_validity"] = cert.NotBefore.UTC().Format(time.RFC3339) + " - " + cert.NotAfter.UTC().Format(time.RFC3339)
-	}
-}
-
-// suiteParts splits a cipher suite as RabbitMQ shows it: ecdhe_rsa, aes_256_gcm, aead. TLS 1.3 suites do not specify a key exchange.
-func suiteParts(id uint16) (exchange, cipher, hash string) {
-	name := strings.ToLower(strings.TrimPrefix(tls.CipherSuiteName(id), "TLS_"))
-	exchange, cipher, both := strings.Cut(name, "_with_")
-	if !both {
-		exchange, cipher = "any", name
-	}
-	if i := strings.LastIndex(cipher, "_sha"); i >= 0 {
-		cipher, hash = cipher[:i], cipher[i+1:]
-	}
-	if strings.HasSuffix(cipher, "_gcm") || strings.HasSuffix(cipher, "_poly1305") {
-		hash = "aead"
-	}
-	return exchange, cipher, hash
 }
 
 // Garbage returns the garbage_collection object of an Erlang process, with all values 0.

@@ -38,7 +38,7 @@ const queueColumns = "arguments={} auto_delete consumer_capacity consumer_utilis
 
 // connectionColumns are those of list_connections.
 const connectionColumns = "pid=name name port host peer_port peer_host ssl ssl_protocol ssl_key_exchange ssl_cipher ssl_hash peer_cert_subject " +
-	"peer_cert_issuer peer_cert_validity state channels protocol=~{0,9,1} auth_mechanism user vhost timeout frame_max channel_max client_properties={} recv_oct " +
+	"peer_cert_issuer peer_cert_serial_number peer_cert_validity state channels protocol=~{0,9,1} auth_mechanism user vhost timeout frame_max channel_max client_properties={} recv_oct " +
 	"recv_cnt send_oct send_cnt send_pend connected_at user_provided_name node held_back_by held_back_ms container_id"
 
 var listings = []listing{
