@@ -41,7 +41,7 @@ func (b *Broker) announce(inboxes *group.Inboxes, session uint64) *events.Announ
 	c := &b.config
 	a := events.New(events.Env{
 		Node: c.Node, Session: session, Name: c.NodeName, VHosts: c.announcedIn(), Catalog: b.editor.Catalog, Groups: &b.groups,
-		Inboxes: inboxes, Clock: c.systemTime, Keys: b.keys, Logger: b.ownLogger, Ready: b.groups.complete,
+		Inboxes: inboxes, Clock: c.systemTime, Keys: b.keys, Logger: b.ownLogger, Ready: b.groups.complete, HideValues: c.HideParameterValues,
 		Renew: func(key queue.SessionKey) { b.groups.links.Renew(key) }, // the links are created later
 	})
 	b.announcer.announcer.Store(a)

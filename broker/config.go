@@ -63,6 +63,8 @@ type Config struct {
 	ClusterTags, NodeTags map[string]string
 	// EventVHost is the vhost of the exchange for events. It is created if need be. Default: that of Defaults.
 	EventVHost string
+	// HideParameterValues leaves the values of runtime parameters out of events.
+	HideParameterValues bool
 	// RelaxedRedeclaration lets clients declare an existing quorum queue as a classic one. Default: that is refused.
 	RelaxedRedeclaration bool
 

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"crypto/md5" //nolint:gosec // RabbitMQ's oldest hashes must verify
+	"crypto/pbkdf2"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/sha512"
@@ -23,36 +24,57 @@ const (
 	SHA256  = "rabbit_password_hashing_sha256"
 	SHA512  = "rabbit_password_hashing_sha512"
 	MD5     = "rabbit_password_hashing_md5"
+	PBKDF2  = "rabbit_password_hashing_pbkdf2_sha256" // from RabbitMQ 4.4 on
 	Argon2  = "warren_password_hashing_argon2id"
 	Default = Argon2
 )
 
-// salted are RabbitMQ's algorithms: the salt, followed by the hash of salt and password.
+// salted are RabbitMQ's fast algorithms: the salt, followed by the hash of salt and password.
 var salted = map[string]func() hash.Hash{SHA256: sha256.New, SHA512: sha512.New, MD5: md5.New}
 
 const saltSize = 4
 
-// Argon2id's cost: 19 MiB, two passes, one thread.
-const (
-	argonMemoryKiB = 19 << 10
-	argonPasses    = 2
-	argonThreads   = 1
-	argonSalt      = 16
-	argonKey       = 32
-)
+// slowHash is an algorithm that is slow on purpose. Its cost is not stored with a hash, so it can never change.
+type slowHash struct {
+	derive func(password string, salt []byte) ([]byte, error)
+	took   atomic.Int64 // duration of the last hash, in nanoseconds; 0: none yet
+}
 
-// argonPlaces limits concurrent argon2id hashes: a flood of logins queues instead of taking 19 MiB each and all processors.
-var argonPlaces = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+// Bytes of a slowHash's salt and key.
+const slowSalt, slowKey = 16, 32
 
-// argonTime is the duration of the last argon2id hash, in nanoseconds; 0: none yet.
-var argonTime atomic.Int64
+var slow = map[string]*slowHash{
+	Argon2: {derive: func(password string, salt []byte) ([]byte, error) {
+		const passes, memoryKiB, threads = 2, 19 << 10, 1
+		return argon2.IDKey([]byte(password), salt, passes, memoryKiB, threads, slowKey), nil
+	}},
+	PBKDF2: {derive: func(password string, salt []byte) ([]byte, error) {
+		const iterations = 600_000
+		return pbkdf2.Key(sha256.New, password, salt, iterations, slowKey)
+	}},
+}
+
+// slowPlaces limits concurrent slow hashes: a flood of logins queues instead of taking all processors, and 19 MiB each with argon2id.
+var slowPlaces = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+
+func (s *slowHash) sum(password string, salt []byte) ([]byte, error) {
+	slowPlaces <- struct{}{}
+	defer func() { <-slowPlaces }()
+	began := time.Now()
+	key, err := s.derive(password, salt)
+	s.took.Store(int64(time.Since(began)))
+	return key, err
+}
 
 // Known reports whether passwords can be hashed with that algorithm.
-func Known(algorithm string) bool { return algorithm == Argon2 || salted[algorithm] != nil }
+func Known(algorithm string) bool { return slow[algorithm] != nil || salted[algorithm] != nil }
 
 // AlgorithmOf infers from a hash's length which of RabbitMQ's algorithms made it; SHA256 if none fits.
 func AlgorithmOf(hash string) string {
 	stored, _ := base64.StdEncoding.DecodeString(hash) // invalid base64 fits none
+	if len(stored) == slowSalt+slowKey {
+		return PBKDF2
+	}
 	for name, fresh := range salted {
 		if len(stored) == saltSize+fresh().Size() {
 			return name
@@ -73,20 +95,15 @@ func Hash(algorithm, password string) (string, error) {
 }
 
 func saltBytes(algorithm string) int {
-	if algorithm == Argon2 {
-		return argonSalt
+	if slow[algorithm] != nil {
+		return slowSalt
 	}
 	return saltSize
 }
 
 func digest(algorithm string, salt []byte, password string) ([]byte, error) {
-	if algorithm == Argon2 {
-		argonPlaces <- struct{}{}
-		defer func() { <-argonPlaces }()
-		began := time.Now()
-		key := argon2.IDKey([]byte(password), salt, argonPasses, argonMemoryKiB, argonThreads, argonKey)
-		argonTime.Store(int64(time.Since(began)))
-		return key, nil
+	if s := slow[algorithm]; s != nil {
+		return s.sum(password, salt)
 	}
 	fresh := salted[algorithm]
 	if fresh == nil {
@@ -109,15 +126,15 @@ func verify(u *topology.UserRecord, password string) bool {
 	return err == nil && subtle.ConstantTimeCompare(sum, stored[size:]) == 1
 }
 
-// fakeVerify takes as long as verify for a password known to be wrong, so that timing does not reveal which users exist. For argon2id it
+// fakeVerify takes as long as verify for a password known to be wrong, so that timing does not reveal which users exist. For a slow hash it
 // waits in the same queue, but sleeps instead of using a processor.
 func fakeVerify(algorithm, password string) {
-	took := time.Duration(argonTime.Load())
-	if algorithm != Argon2 || took == 0 {
+	s := slow[algorithm]
+	if s == nil || s.took.Load() == 0 {
 		verify(&topology.UserRecord{Algorithm: algorithm, PasswordHash: "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}, password)
 		return
 	}
-	argonPlaces <- struct{}{}
-	<-time.After(took)
-	<-argonPlaces
+	slowPlaces <- struct{}{}
+	<-time.After(time.Duration(s.took.Load()))
+	<-slowPlaces
 }

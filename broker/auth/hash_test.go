@@ -89,7 +89,7 @@ func TestRecordsThatNoPasswordFits(t *testing.T) {
 }
 
 func TestHashIsSaltedAndVerifies(t *testing.T) {
-	for _, algorithm := range []string{SHA256, SHA512, MD5, Argon2, Default} {
+	for _, algorithm := range []string{SHA256, SHA512, MD5, PBKDF2, Argon2, Default} {
 		if !Known(algorithm) {
 			t.Errorf("%s is not known", algorithm)
 		}
@@ -130,8 +130,8 @@ func TestArgon2RecordIsSaltAndKey(t *testing.T) {
 func TestDearHashesTakeTurns(t *testing.T) {
 	w := newWorld(t)
 	w.user("u", "secret", Argon2)
-	for range cap(argonPlaces) {
-		argonPlaces <- struct{}{}
+	for range cap(slowPlaces) {
+		slowPlaces <- struct{}{}
 	}
 	done := make(chan error, 1)
 	go func() {
@@ -143,8 +143,8 @@ func TestDearHashesTakeTurns(t *testing.T) {
 		t.Fatalf("did not wait for its turn: %v", err)
 	default:
 	}
-	for range cap(argonPlaces) {
-		<-argonPlaces
+	for range cap(slowPlaces) {
+		<-slowPlaces
 	}
 	if err := <-done; err != nil {
 		t.Error(err)
@@ -159,7 +159,7 @@ func TestWrongPasswordsCostTimeAndNoProcessor(t *testing.T) {
 	if _, err := w.login("u", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	argonTime.Store(int64(25 * time.Millisecond))
+	slow[Argon2].took.Store(int64(25 * time.Millisecond))
 	synctest.Test(t, func(t *testing.T) { // its clock stands still while somebody computes
 		for _, who := range []string{"u", "nobody"} {
 			began := time.Now()
@@ -213,7 +213,7 @@ func TestTimeDoesNotShowUsersWhoHaveOrGiveNoPassword(t *testing.T) {
 	w := newWorld(t)
 	w.user("u", "secret", Argon2)
 	w.record("without", topology.UserRecord{Algorithm: Argon2})
-	argonTime.Store(int64(25 * time.Millisecond))
+	slow[Argon2].took.Store(int64(25 * time.Millisecond))
 	synctest.Test(t, func(t *testing.T) {
 		took := func(user, password string) time.Duration {
 			began := time.Now()

@@ -11,6 +11,7 @@ package events
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -57,6 +58,8 @@ type Env struct {
 	Clock   func() int64           // milliseconds since the epoch
 	Keys    *sealing.Keys          // of encrypted vhosts; nil: there are none
 	Logger  zerolog.Logger
+	// HideValues leaves the values of runtime parameters out of events.
+	HideValues bool
 	// Ready is closed when the groups have started; nil: they have. An earlier message would make a group count its downtime against all timers.
 	Ready <-chan struct{}
 }
@@ -268,6 +271,9 @@ func (a *Announcer) publishChange(c *change) {
 		}
 		if _, classic := e.Fields.Get("owner_pid"); classic && e.Name == "queue.created" {
 			e.Fields = append(e.Fields, protocol.Field{Key: "leader", Value: a.Name}, protocol.Field{Key: "members", Value: protocol.Array{a.Name}})
+		}
+		if a.HideValues && e.Name == "parameter.set" {
+			e.Fields = slices.DeleteFunc(e.Fields, func(f protocol.Field) bool { return f.Key == "value" })
 		}
 		if e.Name == "vhost.down" {
 			e.Fields = append(e.Fields, protocol.Field{Key: "node", Value: a.Name})

@@ -38,6 +38,8 @@ type Identity struct {
 	Least, Most uint16
 	// Ciphers are the allowed TLS 1.2 cipher suites. Nil: all secure ones.
 	Ciphers []uint16
+	// Groups are those allowed for the key exchange. Nil: all secure ones.
+	Groups []tls.CurveID
 	// Whole requires a full handshake on every connection: session resumption is disabled.
 	Whole bool
 }
@@ -156,7 +158,7 @@ func (i Identity) sum() [sha256.Size]byte {
 }
 
 func (i Identity) load() (*tls.Config, authorities, error) {
-	config := &tls.Config{MinVersion: max(i.Least, tls.VersionTLS12), MaxVersion: i.Most, CipherSuites: i.Ciphers, SessionTicketsDisabled: i.Whole}
+	config := &tls.Config{MinVersion: max(i.Least, tls.VersionTLS12), MaxVersion: i.Most, CipherSuites: i.Ciphers, CurvePreferences: i.Groups, SessionTicketsDisabled: i.Whole}
 	for _, p := range append([]Pair{i.Pair}, i.Others...) {
 		pair, err := p.Load(i.Password)
 		if err != nil {

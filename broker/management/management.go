@@ -85,7 +85,7 @@ func New(o Options) *Server {
 	s.askResealing = cluster.NewQuestion(self, "resealing", 0, s.resealingHere)
 	s.askAttempts = cluster.NewQuestion(self, "attempts", 0, s.attemptsHere)
 	s.askUsage = cluster.NewQuestion(self, "usage", 0, s.usageHere)
-	s.router = api.NewRouter(slices.Concat(s.routes(), open.Routes(), s.queues.Routes(), messages.New(self, open).Routes(), clusterapi.New(self).Routes()))
+	s.router = api.NewRouter(slices.Concat(s.routes(), open.Routes(), s.queues.Routes(), messages.New(self, open, o.Gets).Routes(), clusterapi.New(self).Routes()))
 	s.abandoned = o.Abandoned
 	s.guarded = logs.Guard(o.Logger, s.unlessAbandoned(s.serve))
 	answers := audit.Handler(o.Audit, s)

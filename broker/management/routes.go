@@ -10,6 +10,7 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/broker/management/messages"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -39,11 +40,16 @@ func (q *request) isCatalogUser() bool {
 // node finds the node of the path.
 func (q *request) node() (cluster.Node, error) { return q.NodeOf(q.Request) }
 
+// GetLimits are the most messages and bytes that one request takes out of a queue.
+type GetLimits = messages.GetLimits
+
 // Rules are the operator's settings for the API. The zero value is the default.
 type Rules struct {
 	// BodyMax is the maximum size of a request body in bytes, including definitions. 0: 20 MiB, and 256 MiB for definitions, which are also
 	// the upper bounds.
 	BodyMax int64
+	// Gets limits what one request takes out of a queue.
+	Gets GetLimits
 	// Headers are set in every response.
 	Headers map[string]string
 	// HideAllow leaves the header Allow out of all responses but 405.

@@ -27,7 +27,8 @@ func variousRoutes() []route {
 		api.Delete("/auth/attempts/{node}", api.Administrator, api.Of((*request).node, (*request).forgetAttempts), "Reset the counts of login attempts"),
 		api.Get("/auth/attempts/{node}/source", api.Monitor, api.Of((*request).node, (*request).listAttemptsBySource), "Login attempts, by where they came from"),
 		api.Delete("/auth/attempts/{node}/source", api.Administrator, api.Of((*request).node, (*request).forgetAttempts), "Reset the counts of login attempts"),
-		api.Get("/auth/hash_password/{password}", api.Administrator, (*request).hashPassword, "The hash of a password"),
+		api.Get("/auth/hash_password/{password}", api.Administrator, (*request).hashPasswordInPath, "The hash of a password"),
+		api.Post("/auth/hash_password", api.Administrator, (*request).hashPasswordInBody, "The hash of a password, which is not shown in the URL"),
 		api.Get("/warren/message-sizes", api.Monitor, (*request).messageSizes, "Size histogram of the messages published on the node"),
 		api.Get("/config/effective", api.Administrator, (*request).effectiveConfig, "The node's effective configuration"),
 		api.Delete("/reset", api.Administrator, (*request).reset, "Forget statistics"),
@@ -134,12 +135,28 @@ func (q *request) messageSizes() (*api.Answer, error) {
 }
 
 // hashPassword uses the broker's configured algorithm if RabbitMQ supports it, and SHA-256 otherwise.
-func (q *request) hashPassword() (*api.Answer, error) {
+func (q *request) hashPasswordInPath() (*api.Answer, error) {
+	return q.hashPassword(q.Values["password"])
+}
+
+func (q *request) hashPasswordInBody() (*api.Answer, error) {
+	body, err := q.Body("password")
+	if err != nil {
+		return nil, err
+	}
+	password, isText := body["password"].(string)
+	if !isText {
+		return nil, api.BadRequest("password must be a string")
+	}
+	return q.hashPassword(password)
+}
+
+func (q *request) hashPassword(password string) (*api.Answer, error) {
 	algorithm := q.Authority.Algorithm()
 	if algorithm == auth.Argon2 {
 		algorithm = auth.SHA256
 	}
-	hash, err := auth.Hash(algorithm, q.Values["password"])
+	hash, err := auth.Hash(algorithm, password)
 	if err != nil {
 		return nil, err
 	}

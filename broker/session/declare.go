@@ -197,8 +197,9 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 		VHost: r.vhost, Name: m.Queue, Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete,
 		Arguments: m.Arguments, Owner: r.owner(),
 	}
-	if d.Name == "" {
-		d.Generated = topology.RandomName("amq.gen-")
+	if refusal := d.GenerateName(); refusal != nil {
+		r.fail(c, refusal, m.ID())
+		return
 	}
 	answer := &protocol.QueueDeclareOk{}
 	slot := newSlot(c.number)

@@ -365,10 +365,10 @@ func (w *writer) cancelled(e *group.Event) {
 	}
 	switch {
 	case c.onChannel.closed:
+	case e.Outcome == queue.TimedOut && (!w.client.cancelNotify || w.env.Settings.CloseOnTimeout):
+		w.failChannel(c.onChannel.channel, tooSlow(c, int64(e.Number), w.env.Editor.ConsumerTimeoutMs))
 	case w.client.cancelNotify:
 		w.reply(c.onChannel.number, &protocol.BasicCancel{ConsumerTag: c.tag, NoWait: true})
-	case e.Outcome == queue.TimedOut:
-		w.failChannel(c.onChannel.channel, tooSlow(c, int64(e.Number), w.env.Editor.ConsumerTimeoutMs))
 	}
 }
 

@@ -105,6 +105,8 @@ type Settings struct {
 	GlobalQoS        bool // basic.qos with global is honoured
 	ConsumerMax      int  // consumers of a channel; 0: no limit
 	TxMessageMax     int  // uncommitted publishes of a channel; 0: as many as there is memory for
+	// CloseOnTimeout closes the channel of a consumer that does not acknowledge in time, also if its client could be sent basic.cancel.
+	CloseOnTimeout bool
 	// AddressConnectionMax is the maximum number of connections from one address. Default: derived from the node's memory.
 	AddressConnectionMax int
 	// ConnectionRates are per-connection limits, per second; 0: none.

@@ -23,6 +23,8 @@ func web(kind, what string) []Setting {
 		{Name: kind + ".tcp.ip", Text: "address for " + what + "; default, if a port is set: all interfaces"},
 		{Name: kind + ".ssl.port", Kind: Number, Most: 65535, Text: "port for " + what + " over TLS"},
 		{Name: kind + ".ssl.ip", Text: "address for " + what + " over TLS"},
+		{Name: kind + ".listeners.tcp.$name", Kind: Address, Text: "a further address for " + what},
+		{Name: kind + ".listeners.ssl.$name", Kind: Address, Text: "a further address for " + what + " over TLS"},
 		{Name: kind + ".ssl.cacertfile", Text: "as ssl_options.cacertfile, for " + what + "; without a certfile here, unset values come from ssl_options"},
 		{Name: kind + ".ssl.certfile", Text: "as ssl_options.certfile"},
 		{Name: kind + ".ssl.keyfile", Text: "as ssl_options.keyfile"},
@@ -61,6 +63,7 @@ var nodeSettings = []Setting{
 	{Name: "cluster_name", Text: "cluster name that clients see; default: the node's name"},
 	{Name: "cluster_tags.$name", Text: "a label of the cluster, shown in /api/overview. Set it alike on all nodes"},
 	{Name: "node_tags.$name", Text: "a label of this node, shown in /api/overview"},
+	{Name: "event_exchange.runtime_parameters.include_value", Kind: Boolean, Default: "true", Text: "false: events leave out the values of runtime parameters, not only their passwords"},
 	{Name: "event_exchange.vhost", Text: "vhost of amq.rabbitmq.event, which is created if need be; default: default_vhost. Set it alike on all nodes"},
 
 	// The cluster.
@@ -149,6 +152,8 @@ var furtherSettings = []Setting{
 	{Name: "management.login_session_timeout", Kind: Number, Default: "480", Least: 1, Text: "minutes after which users of the web page must log in again"},
 	{Name: "management.http.hide_allow_header", Kind: Boolean, Default: "false", Text: "leave the header Allow out of all responses but 405"},
 	{Name: "management.http.max_body_size", Kind: Number, Least: 1, Text: "maximum size of a request body in bytes; default: 20 MiB, and 256 MiB for definitions"},
+	{Name: "management.polling_consumer.max_messages", Kind: Number, Least: 1, Text: "maximum number of messages that one get of the HTTP API takes; default, and at most: 50000"},
+	{Name: "management.polling_consumer.max_payload_bytes", Kind: Size, Text: "size of the bodies after which such a get takes no further message; default, and at most: 128 MiB"},
 	{Name: "management.require_auth_for_api_reference", Kind: Boolean, Default: "false", Text: "require a login to read the description of the HTTP API"},
 	{Name: "management.restrictions.operator_policy_changes.disabled", Kind: Boolean, Default: "false", Text: "forbid changes to operator policies over HTTP, where imports skip them; rabbitmqctl on the node still works"},
 	{Name: "management.restrictions.quorum_queue_replica_operations.disabled", Kind: Boolean, Default: "false", Text: "forbid adding and removing replicas over HTTP; rabbitmq-queues on a node still works"},
@@ -235,9 +240,9 @@ var furtherSettings = []Setting{
 	{Name: "auth_mechanisms.$name", Kind: Choice, Choices: []string{"PLAIN", "AMQPLAIN", "ANONYMOUS", "EXTERNAL"}, Text: "an allowed SASL mechanism; default: all except EXTERNAL, which logs in by client certificate"},
 	{Name: "anonymous_login_user", Default: "guest", Text: "user that the mechanism ANONYMOUS logs in as; none disables it"},
 	{Name: "anonymous_login_pass", Default: "guest", Secret: true, Text: "password that ANONYMOUS logs in with; it must be that of anonymous_login_user"},
-	{Name: "password_hash", Kind: Choice, Default: "argon2id", Choices: []string{"argon2id", "sha256", "sha512"}, Reload: true,
-		Means: map[string]string{"rabbit_password_hashing_sha256": "sha256", "rabbit_password_hashing_sha512": "sha512"},
-		Text:  "hash for new passwords, also called password_hashing_module; RabbitMQ can import those of sha256 and sha512"},
+	{Name: "password_hash", Kind: Choice, Default: "argon2id", Choices: []string{"argon2id", "sha256", "sha512", "pbkdf2_sha256"}, Reload: true,
+		Means: map[string]string{"rabbit_password_hashing_sha256": "sha256", "rabbit_password_hashing_sha512": "sha512", "rabbit_password_hashing_pbkdf2_sha256": "pbkdf2_sha256"},
+		Text:  "hash for new passwords, also called password_hashing_module; RabbitMQ can import those of sha256 and sha512, and from 4.4 on pbkdf2_sha256"},
 	{Name: "login_failures_address", Kind: Number, Default: "60", Reload: true, Text: "failed logins per minute from one address, after which it is refused without a check; 0: unlimited"},
 	{Name: "login_failures_user", Kind: Number, Default: "20", Reload: true, Text: "failed logins per minute for one user from one address; 0: unlimited"},
 	{Name: "max_connections", Kind: Number, Default: "0", Means: map[string]string{"infinity": "0"}, Text: "maximum number of connections; 0: unlimited"},
@@ -261,6 +266,8 @@ var furtherSettings = []Setting{
 	{Name: "max_message_size", Kind: Size, Default: "16777216", Reload: true, Text: "maximum message size in bytes; at most 512 MiB"},
 	{Name: "handshake_timeout", Kind: Number, Least: 1, Default: "10000", Means: map[string]string{"infinity": "86400000"}, Reload: true, Text: "milliseconds within which a client must complete the AMQP handshake"},
 	{Name: "consumer_timeout", Default: "1800000", Text: "milliseconds a consumer of a quorum queue may take to acknowledge, or undefined"},
+	{Name: "consumer_timeout_response", Kind: Choice, Choices: []string{"notify_consumer", "close_channel"}, Default: "notify_consumer",
+		Text: "what becomes of a consumer that has timed out: it is sent basic.cancel if its client supports that, or its channel is closed"},
 
 	// Alarms.
 	{Name: "vm_memory_high_watermark.relative", Kind: Ratio, Most: 1, Default: "0.6", Reload: true, Text: "share of the memory at which publishers are blocked; 0: never"},

@@ -34,6 +34,7 @@ func client(prefix, what string) []Setting {
 		{Name: prefix + ".fail_if_no_peer_cert", Kind: Boolean, Text: "has no effect: a server always has a certificate"},
 		{Name: prefix + ".versions.$n", Kind: Choice, Choices: protocol, Text: "an allowed TLS version; default: 1.2 and 1.3"},
 		{Name: prefix + ".ciphers.$n", Text: "as ssl_options.ciphers"},
+		{Name: prefix + ".supported_groups.$n", Text: "as ssl_options.supported_groups"},
 	}
 }
 
@@ -44,6 +45,8 @@ func issuer(prefix string) []Setting {
 		{Name: prefix + ".jwks_uri", Kind: Secure, Text: "URL of the tokens' signing keys; default: discovered from the issuer"},
 		{Name: prefix + ".discovery_endpoint_path", Text: "path of the issuer's discovery document; default: .well-known/openid-configuration"},
 		{Name: prefix + ".discovery_endpoint_params.$name", Text: "a query parameter of the discovery request"},
+		{Name: prefix + ".discovery.verify_issuer", Kind: Boolean, Default: "false", Text: "reject a discovery document that names another issuer than its URL does"},
+		{Name: prefix + ".discovery.verify_https_endpoints", Kind: Boolean, Text: "has no effect: the discovered endpoints that are used must always be https"},
 		{Name: prefix + ".token_endpoint", Kind: Secure, Text: "accepted, and unused: clients get their tokens themselves"},
 		{Name: prefix + ".authorization_endpoint", Kind: Secure, Text: "accepted, and unused: clients get their tokens themselves"},
 		{Name: prefix + ".end_session_endpoint", Kind: Secure, Text: "accepted, and unused: clients get their tokens themselves"},
@@ -125,6 +128,8 @@ var loginSettings = slices.Concat([]Setting{
 	{Name: "auth_http.vhost_path", Default: "http://localhost:8000/auth/vhost", Text: "URL that authorises access to a vhost"},
 	{Name: "auth_http.resource_path", Default: "http://localhost:8000/auth/resource", Text: "URL that authorises access to a queue or exchange"},
 	{Name: "auth_http.topic_path", Default: "http://localhost:8000/auth/topic", Text: "URL that authorises a routing key"},
+	{Name: "auth_http.pool_size", Kind: Number, Text: "has no effect: connections are made as needed"},
+	{Name: "auth_http.max_get_query_size", Kind: Size, Text: "has no effect: a query is sent whatever its size"},
 	{Name: "auth_http.request_timeout", Kind: Number, Least: 1, Default: "15000", Text: "request timeout in milliseconds; a login takes at most four fifths of handshake_timeout"},
 	{Name: "auth_http.connection_timeout", Kind: Number, Least: 1, Text: "connection timeout in milliseconds; default: request_timeout"},
 	{Name: "auth_http.authorization_failure_disclosure", Kind: Boolean, Default: "false", Text: "tell clients the reason that follows deny"},
@@ -185,6 +190,7 @@ var trustStore = []Setting{
 func tlsRestrictions(prefix string) []Setting {
 	return []Setting{
 		{Name: prefix + ".ciphers.$n", Text: "an allowed cipher suite, by its OpenSSL or IANA name; default: all secure ones. Those of TLS 1.3 are allowed all or none"},
+		{Name: prefix + ".supported_groups.$n", Text: "an allowed group for the key exchange, in TLS 1.2 too, such as x25519, secp384r1 or x25519mlkem768; default: all secure ones"},
 		{Name: prefix + ".reuse_sessions", Kind: Boolean, Default: "true", Text: "false: no session resumption"},
 		{Name: prefix + ".crl_check", Kind: Choice, Choices: revocations, Default: "false",
 			Text: "refuse clients with revoked certificates; peer: do not check the CAs in the chain; best_effort: accept if there is no list"},

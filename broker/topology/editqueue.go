@@ -30,6 +30,27 @@ type QueueDeclaration struct {
 // reserved is the prefix of names that only the broker may assign.
 const reserved = "amq."
 
+// namePrefixMax is the maximum length of x-name-prefix, in bytes.
+const namePrefixMax = 64
+
+// GenerateName sets Generated if the declaration has no name yet. It begins with the argument x-name-prefix, as from RabbitMQ 4.4 on.
+func (d *QueueDeclaration) GenerateName() *protocol.Error {
+	if CleanName(d.Name) != "" || d.Generated != "" {
+		return nil
+	}
+	value, _ := d.Arguments.Decode().Get("x-name-prefix")
+	given, _ := value.(string)
+	prefix := CleanName(given)
+	switch {
+	case len(given) > namePrefixMax:
+		return protocol.PreconditionFailed("Queue name prefix '%s' exceeds the %d-byte limit", prefix, namePrefixMax)
+	case strings.HasPrefix(prefix, DirectReplyTo): // such a queue would be taken for a requester
+		return protocol.AccessRefused("queue name prefix '%s' is reserved for direct replies", prefix)
+	}
+	d.Generated = RandomName(cmp.Or(prefix, "amq.gen") + "-")
+	return nil
+}
+
 // DirectReplyTo is the name, and the prefix of names, of the pseudo-queue for direct replies.
 const DirectReplyTo = "amq.rabbitmq.reply-to"
 
@@ -44,6 +65,9 @@ func CleanName(name string) string {
 // DeclareQueue creates a queue, or checks that the existing one is equivalent. durable is called when the reply may be sent.
 func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor, durable func(error)) (*Queue, error) {
 	d.Name = CleanName(d.Name)
+	if refusal := d.GenerateName(); refusal != nil {
+		return nil, refusal
+	}
 	generated := d.Name == ""
 	name := d.Name
 	defer e.precomputeName(d.VHost, name).forget()
@@ -58,9 +82,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 			return meta.Txn{}, refusal
 		}
 		if generated {
-			if name = d.Generated; name == "" {
-				name = RandomName("amq.gen-")
-			}
+			name = d.Generated
 		} else if strings.HasPrefix(name, reserved) {
 			return meta.Txn{}, protocol.AccessRefused("queue name '%s' contains reserved prefix 'amq.*'", name)
 		}

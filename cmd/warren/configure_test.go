@@ -75,6 +75,8 @@ func TestWhereClientsComeIn(t *testing.T) {
 		{"a flag wins over none", "listeners.tcp = none", nil, map[string]string{"listen": "h:3"}, "h:3", "127.0.0.1:15672"},
 		{"the API's port", "management.tcp.port = 7", nil, nil, "127.0.0.1:5672", ":7"},
 		{"the API's address", "management.tcp.ip = 1.2.3.4", nil, nil, "127.0.0.1:5672", "1.2.3.4:15672"},
+		{"further addresses of the API", "management.listeners.tcp.a = 8\nmanagement.listeners.tcp.b = 1.2.3.4:9", nil, nil, "127.0.0.1:5672", "127.0.0.1:15672 :8 1.2.3.4:9"},
+		{"a flag wins over these", "management.listeners.tcp.a = 8", nil, map[string]string{"management_listen": "h:3"}, "127.0.0.1:5672", "h:3"},
 		{"no API", "", nil, map[string]string{"management_listen": ""}, "127.0.0.1:5672", ""},
 		{"free ports", "", nil, map[string]string{"listen": "127.0.0.1:0"}, "127.0.0.1:0", "127.0.0.1:0"},
 	} {

@@ -35,6 +35,8 @@ type IssuerConfig struct {
 	// URL is the issuer's base URL. Discovery is the path of its discovery document, requested with Parameters.
 	URL, Discovery string
 	Parameters     url.Values
+	// VerifyIssuer rejects a discovery document that does not lie below the issuer that it names.
+	VerifyIssuer bool
 	// Keys is the URL of its key set. "": from discovery.
 	Keys string
 	// DefaultKey is the key of tokens that name none.
@@ -69,6 +71,7 @@ type keys struct {
 
 // endpoints are the URLs from an issuer's discovery document.
 type endpoints struct {
+	Issuer        string `json:"issuer"`
 	Keys          string `json:"jwks_uri"`
 	Introspection string `json:"introspection_endpoint"`
 }
@@ -236,6 +239,9 @@ func (i *Issuer) discover(ctx context.Context) (*endpoints, error) {
 	var e endpoints
 	if err := i.ask(ctx, i.About(), nil, &e); err != nil {
 		return nil, err
+	}
+	if i.VerifyIssuer && !strings.HasPrefix(i.About(), strings.TrimRight(e.Issuer, "/")+"/") {
+		return nil, fmt.Errorf("%s is of the issuer %q: correct the issuer, or set discovery.verify_issuer = false in auth_oauth2", redact.URLs(i.About()), e.Issuer)
 	}
 	if err := i.checkEndpoint("jwks_uri", e.Keys); err != nil {
 		return nil, err

@@ -164,6 +164,27 @@ func TestKeysThatHaveMovedAreFound(t *testing.T) {
 	}
 }
 
+// TestTheDocumentOfAnotherIssuer is rejected if the operator asks for that.
+func TestTheDocumentOfAnotherIssuer(t *testing.T) {
+	s := newSigner(t)
+	for path, same := range map[string]bool{"/realm": true, "/realm/": true, "": true, "/real": false, "/other": false, ".invalid/realm": false} {
+		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			said := fmt.Sprintf(`{"issuer": "https://%s%s", "jwks_uri": "https://%[1]s/keys"}`, r.Host, path)
+			if r.URL.Path == "/keys" {
+				said = s.set("1", "")
+			}
+			_, _ = io.WriteString(w, said)
+		}))
+		defer server.Close()
+		for _, verify := range []bool{false, true} {
+			i := must(NewIssuer(IssuerConfig{URL: server.URL + "/realm", VerifyIssuer: verify, Transport: server.Client().Transport}, nil))
+			if err := s.login(i, "1"); (err == nil) != (same || !verify) {
+				t.Errorf("%q, verified %v: %v", path, verify, err)
+			}
+		}
+	}
+}
+
 // TestKeysMayShareAnID: an issuer lists a key once for each algorithm. A token needs an entry with its own.
 func TestKeysMayShareAnID(t *testing.T) {
 	s := newSigner(t)

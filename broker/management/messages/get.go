@@ -27,6 +27,16 @@ const (
 	fetchTimeMax    = api.AnswerTime / 2 // the rest is for writing the response
 )
 
+// GetLimits lower the first two of these bounds. 0: the bound itself.
+type GetLimits struct {
+	Messages int64
+	Bytes    uint64 // of bodies
+}
+
+func (l GetLimits) bounded() GetLimits {
+	return GetLimits{min(cmp.Or(l.Messages, messagesMax), messagesMax), min(cmp.Or(l.Bytes, messageBytesMax), messageBytesMax)}
+}
+
 // getMessages fetches messages from a queue, and requeues them if the ack mode specifies it.
 func (q *request) getMessages() (*api.Answer, error) {
 	one, err := q.Queue()
@@ -59,14 +69,14 @@ func (q *request) getMessages() (*api.Answer, error) {
 		return nil, err
 	}
 	if count < 0 { // as in RabbitMQ: all messages
-		count = messagesMax
+		count = q.gets.Messages
 	}
 	c, err := q.dialAsClient(one.VHost)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	t := getBatch{request: q, conn: c, mode: mode, count: min(count, messagesMax), truncate: truncate}
+	t := getBatch{request: q, conn: c, mode: mode, count: min(count, q.gets.Messages), truncate: truncate}
 	if err := t.take(one.Name); err != nil {
 		return nil, mayNotRead(err)
 	}
@@ -121,7 +131,7 @@ type getBatch struct {
 func (t *getBatch) take(queue string) error {
 	ctx, began := t.HTTP.Context(), time.Now()
 	var failure error
-	for failure == nil && int64(len(t.all)) < t.count && t.bytes < messageBytesMax && time.Since(began) < fetchTimeMax && ctx.Err() == nil {
+	for failure == nil && int64(len(t.all)) < t.count && t.bytes < t.gets.Bytes && time.Since(began) < fetchTimeMax && ctx.Err() == nil {
 		m, err := t.conn.Call(1, &protocol.BasicGet{Queue: queue})
 		if err != nil {
 			return err

@@ -26,6 +26,7 @@ import (
 type API struct {
 	*cluster.Self
 	clients *clients.API
+	gets    GetLimits
 
 	askBrowse *cluster.Question[browseAsked, browseResult]
 	askDeaths *cluster.Question[browseAsked, deathsResult]
@@ -35,9 +36,9 @@ type API struct {
 }
 
 // New creates the API of a node.
-func New(self *cluster.Self, c *clients.API) *API {
+func New(self *cluster.Self, c *clients.API, gets GetLimits) *API {
 	const patience = 2 * (cluster.SearchTime + cluster.NodeTime)
-	s := &API{Self: self, clients: c}
+	s := &API{Self: self, clients: c, gets: gets.bounded()}
 	s.askBrowse = cluster.NewQuestion(self, "browse", patience, s.browseHere)
 	s.askDeaths = cluster.NewQuestion(self, "deaths", patience, s.deathsHere)
 	s.askExport = cluster.NewQuestion(self, "export", patience, s.exportHere)

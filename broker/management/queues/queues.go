@@ -330,8 +330,8 @@ func (s *API) Declare(q *api.Request, vhost, name string, body api.Object) (crea
 	if d.Arguments, err = fields.Arguments(body); err != nil {
 		return false, err
 	}
-	if name == "" {
-		d.Generated = topology.RandomName("amq.gen-")
+	if refusal := d.GenerateName(); refusal != nil {
+		return false, refusal
 	}
 	if err := s.Editor.CatchUp(q.Context()); err != nil {
 		return false, err

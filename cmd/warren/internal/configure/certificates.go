@@ -46,7 +46,7 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 	if err != nil {
 		return nil, err
 	}
-	identity.Least, identity.Most, identity.Ciphers = spoken.least, spoken.most, spoken.ciphers
+	identity.Least, identity.Most, identity.Ciphers, identity.Groups = spoken.least, spoken.most, spoken.ciphers, spoken.groups
 	if identity.Revoked, err = revocations(v, v.Text(key(".crl_check")), failed, own, base); err != nil {
 		return nil, err
 	}

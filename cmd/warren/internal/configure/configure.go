@@ -41,6 +41,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 		MaxConnections: v.Int("max_connections"), Anonymous: anonymous(v), AnonymousPassword: v.Text("anonymous_login_pass"),
 		TargetNodes: v.Int("cluster_formation.target_cluster_size_hint"), WithoutDefaults: HasDefinitions(v),
 		ClusterTags: named(v, "cluster_tags.$name"), NodeTags: named(v, "node_tags.$name"), EventVHost: v.Text("event_exchange.vhost"),
+		HideParameterValues:  !v.Boolean("event_exchange.runtime_parameters.include_value"),
 		RelaxedRedeclaration: v.Boolean("quorum_queue.property_equivalence.relaxed_checks_on_redeclaration"),
 		Caps: broker.Caps{
 			VHosts: v.Number("vhost_max"), Exchanges: v.Number("cluster_exchange_limit"), Queues: v.Number("cluster_queue_limit"),
@@ -118,8 +119,8 @@ func connections(v *settings.Values) session.Settings {
 		FrameMax: uint32(v.Bytes("frame_max")), InitialFrameMax: uint32(v.Bytes("initial_frame_max")), ChannelMax: channelMax(v),
 		MaxMessageSize: v.Size("max_message_size"), Heartbeat: uint16(v.Number("heartbeat")), ConnectionRates: connectionRates(v),
 		HandshakeTimeout: milliseconds(v, "handshake_timeout"), ConsumerMax: v.Int("consumer_max_per_channel"), TxMessageMax: v.Int("channel_tx_message_max"),
-		AddressConnectionMax: v.Int("max_connections_per_address"),
-		Stamps:               session.Stamps{Time: stamping(v, "set_header_timestamp"), Node: stamping(v, "set_header_routing_node"), NodeName: v.Text("node_name")},
+		AddressConnectionMax: v.Int("max_connections_per_address"), CloseOnTimeout: v.Text("consumer_timeout_response") == "close_channel",
+		Stamps: session.Stamps{Time: stamping(v, "set_header_timestamp"), Node: stamping(v, "set_header_routing_node"), NodeName: v.Text("node_name")},
 	}
 }
 
@@ -170,7 +171,7 @@ func anonymous(v *settings.Values) string {
 }
 
 // hashes are the password algorithms, by their names in a configuration file.
-var hashes = map[string]string{"argon2id": auth.Argon2, "sha256": auth.SHA256, "sha512": auth.SHA512}
+var hashes = map[string]string{"argon2id": auth.Argon2, "sha256": auth.SHA256, "sha512": auth.SHA512, "pbkdf2_sha256": auth.PBKDF2}
 
 func milliseconds(v *settings.Values, key string) time.Duration { return v.Time(key, time.Millisecond) }
 
@@ -321,22 +322,34 @@ var (
 
 // webListeners are the addresses for the HTTP API, or for Prometheus.
 func webListeners(v *settings.Values, keys *webKeys, failed func(error)) (list []listen.Spec, err error) {
-	timeout := milliseconds(v, "ssl_handshake_timeout")
-	for _, address := range webAddresses(v, keys.ours, keys.kind+".tcp", keys.port) {
-		list = append(list, listen.Spec{Address: address, Purpose: keys.purpose, Setting: webSetting(v, keys.ours, keys.kind+".tcp"), PrepareTimeout: timeout})
-	}
-	secure := webAddresses(v, keys.ours+"_tls", keys.kind+".ssl", keys.secure)
+	list = webSpecs(v, keys.ours, keys.kind, "tcp", keys.port, keys.purpose)
+	secure := webSpecs(v, keys.ours+"_tls", keys.kind, "ssl", keys.secure, keys.purpose+" over TLS")
 	if len(secure) == 0 {
 		return list, nil
 	}
 	certificates, err := certificates(v, keys.kind+".ssl", nil, failed)
-	for _, address := range secure {
-		list = append(list, listen.Spec{
-			Address: address, Purpose: keys.purpose + " over TLS", Setting: webSetting(v, keys.ours+"_tls", keys.kind+".ssl"),
-			TLS: certificates, PrepareTimeout: timeout,
-		})
+	for i := range secure {
+		secure[i].TLS = certificates
 	}
-	return list, err
+	return append(list, secure...), err
+}
+
+// webSpecs returns the listeners of one transport: the main ones, and those of KIND.listeners, unless a source of higher precedence sets ours.
+func webSpecs(v *settings.Values, ours, kind, transport, port, purpose string) (list []listen.Spec) {
+	add := func(addresses []string, setting string) {
+		for _, address := range addresses {
+			list = append(list, listen.Spec{Address: address, Purpose: purpose, Setting: setting, PrepareTimeout: milliseconds(v, "ssl_handshake_timeout")})
+		}
+	}
+	add(webAddresses(v, ours, kind+"."+transport, port), webSetting(v, ours, kind+"."+transport))
+	further := kind + ".listeners." + transport + "."
+	names, values := v.Each(further + "$name")
+	for _, name := range names {
+		if !v.Above(ours, further+name) {
+			add(values[name].Addresses(), located(v, further+name))
+		}
+	}
+	return list
 }
 
 // webAddresses returns the addresses of Warren's setting, or of RabbitMQ's KIND.ip and KIND.port. A broker that takes a free port for AMQP

@@ -275,7 +275,7 @@ func ClientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.MinVersion, config.MaxVersion, config.CipherSuites = spoken.least, spoken.most, spoken.ciphers
+	config.MinVersion, config.MaxVersion, config.CipherSuites, config.CurvePreferences = spoken.least, spoken.most, spoken.ciphers, spoken.groups
 	return config, nil
 }
 

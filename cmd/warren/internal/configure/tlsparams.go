@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,16 +12,36 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/ctl"
 )
 
-// tlsParams are the allowed TLS versions and ciphers. most 0: no upper limit; no ciphers: all safe ones.
+// tlsParams are the allowed TLS versions, ciphers and groups. most 0: no upper limit; no ciphers or groups: all safe ones.
 type tlsParams struct {
 	least, most uint16
 	ciphers     []uint16
+	groups      []tls.CurveID
 }
 
 // versions of TLS by their names in a file.
 var versions = map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}
 
-// readTLSParams reads versions and ciphers, each from the first prefix that has any.
+// groups for the key exchange by their names in a file.
+var groups = map[string]tls.CurveID{
+	"x25519": tls.X25519, "secp256r1": tls.CurveP256, "secp384r1": tls.CurveP384, "secp521r1": tls.CurveP521,
+	"x25519mlkem768": tls.X25519MLKEM768, "secp256r1mlkem768": tls.SecP256r1MLKEM768, "secp384r1mlkem1024": tls.SecP384r1MLKEM1024,
+}
+
+// groupsOf returns those of the named groups that Go's TLS has. It is an error if that leaves none.
+func groupsOf(prefix string, names []string) (list []tls.CurveID, err error) {
+	for _, name := range names {
+		if group, known := groups[strings.ToLower(name)]; known {
+			list = append(list, group)
+		}
+	}
+	if len(names) > 0 && len(list) == 0 {
+		err = fmt.Errorf("%s.supported_groups: none of them is supported; there are %s", prefix, strings.Join(slices.Sorted(maps.Keys(groups)), ", "))
+	}
+	return list, err
+}
+
+// readTLSParams reads versions, groups and ciphers, each from the first prefix that has any.
 func readTLSParams(v *settings.Values, prefixes ...string) (s tlsParams, err error) {
 	first := func(key string) (prefix string, said []string) {
 		for _, prefix := range prefixes {
@@ -36,6 +57,9 @@ func readTLSParams(v *settings.Values, prefixes ...string) (s tlsParams, err err
 		s.least, s.most = min(cmp.Or(s.least, version), version), max(s.most, version)
 	}
 	s.least = max(s.least, tls.VersionTLS12)
+	if s.groups, err = groupsOf(first(".supported_groups.$n")); err != nil {
+		return s, err
+	}
 	prefix, wanted := first(".ciphers.$n")
 	if len(wanted) == 0 {
 		return s, nil

@@ -160,6 +160,7 @@ func issuerConfig(v *settings.Values, key string) tokens.IssuerConfig {
 		URL: v.Text(key + ".issuer"), Keys: v.Text(key + ".jwks_uri"), Discovery: v.Text(key + ".discovery_endpoint_path"), Parameters: url.Values{},
 		DefaultKey: v.Text(key + ".default_key"), Algorithms: ordered(v, key+".algorithms"), Introspection: v.Text(key + ".introspection_endpoint"),
 		IntrospectionID: v.Text(key + ".introspection_client_id"), IntrospectionSecret: auth.Secret(v.Text(key + ".introspection_client_secret")),
+		VerifyIssuer: v.Boolean(key + ".discovery.verify_issuer"),
 	}
 	if key == oauth && c.Keys == "" {
 		c.Keys = v.Text(oauth + ".jwks_url")

@@ -18,6 +18,7 @@ func managementRules(v *settings.Values, failed func(error)) (r management.Rules
 		BodyMax: v.Number("management.http.max_body_size"), PrivateReference: v.Boolean("management.require_auth_for_api_reference"),
 		FixedOperatorPolicies: v.Boolean("management.restrictions.operator_policy_changes.disabled"), Headers: map[string]string{},
 		FixedReplicas: v.Boolean("management.restrictions.quorum_queue_replica_operations.disabled"), HideAllow: v.Boolean("management.http.hide_allow_header"),
+		Gets: management.GetLimits{Messages: v.Number("management.polling_consumer.max_messages"), Bytes: v.Size("management.polling_consumer.max_payload_bytes")},
 	}
 	if !v.Said("management.cors.allow_origins") {
 		r.Origins = management.Origins{Allowed: texts(v, "management.cors.allow_origins.$name"), MaxAge: v.Number("management.cors.max_age")}

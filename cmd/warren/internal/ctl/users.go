@@ -128,7 +128,7 @@ var userCommands = []*command{
 			words := append([]string{"topic-permissions", c.host()}, c.args...)
 			return output{}, ignoreMissing(c.client.remove(api(words...)))
 		}},
-	{name: "hash_password", group: "Other", args: "[<cleartext_password>] [--hashing-algorithm <sha256|sha512|md5>]", most: 1, help: "Hashes a plaintext password", offline: true,
+	{name: "hash_password", group: "Other", args: "[<cleartext_password>] [--hashing-algorithm <sha256|sha512|md5|pbkdf2_sha256>]", most: 1, help: "Hashes a plaintext password", offline: true,
 		run: hashPassword},
 }
 
@@ -319,10 +319,10 @@ func notJSON(text string) error {
 
 // hashPassword prints a hash that definitions and --pre-hashed-password accept, in both RabbitMQ and Warren.
 func hashPassword(c *call) (out output, err error) {
-	algorithm := strings.ReplaceAll(strings.ToLower(cmp.Or(c.more["hashing-algorithm"], "sha256")), "-", "")
-	algorithm = map[string]string{"sha256": auth.SHA256, "sha512": auth.SHA512, "md5": auth.MD5}[algorithm]
+	algorithm := strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(cmp.Or(c.more["hashing-algorithm"], "sha256")))
+	algorithm = map[string]string{"sha256": auth.SHA256, "sha512": auth.SHA512, "md5": auth.MD5, "pbkdf2sha256": auth.PBKDF2}[algorithm]
 	if algorithm == "" {
-		return output{}, fail(exitData, "unsupported hashing algorithm: %s; there are sha256, sha512 and md5", c.more["hashing-algorithm"])
+		return output{}, fail(exitData, "unsupported hashing algorithm: %s; there are sha256, sha512, md5 and pbkdf2_sha256", c.more["hashing-algorithm"])
 	}
 	password := c.first("")
 	if len(c.args) == 0 {
