@@ -218,10 +218,24 @@ func readProxyHeader(conn net.Conn) (net.Conn, error) {
 		return nil, fmt.Errorf("PROXY header: %w", err)
 	}
 	p := &proxied{conn, in, conn.RemoteAddr(), conn.LocalAddr()}
-	if header.Command.IsProxy() && header.SourceAddr != nil {
-		p.client, p.server = header.SourceAddr, cmp.Or(header.DestinationAddr, p.server) // otherwise it is the proxy's own health check
+	switch {
+	case !header.Command.IsProxy() || header.SourceAddr == nil: // the proxy's own health check
+	case isLoopback(header.SourceAddr) && !isLocal(conn): // the loopback of another machine must not admit loopback users
+	default:
+		p.client, p.server = header.SourceAddr, cmp.Or(header.DestinationAddr, p.server)
 	}
 	return p, nil
+}
+
+func isLoopback(a net.Addr) bool {
+	tcp, is := a.(*net.TCPAddr)
+	return is && tcp.IP.IsLoopback()
+}
+
+// isLocal reports whether a connection comes over loopback or a Unix socket.
+func isLocal(conn net.Conn) bool {
+	_, tcp := conn.RemoteAddr().(*net.TCPAddr)
+	return !tcp || isLoopback(conn.RemoteAddr())
 }
 
 // lineMax is the longest header of version 1.

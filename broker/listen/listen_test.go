@@ -335,6 +335,36 @@ func TestProxyHeadersInPieces(t *testing.T) {
 	}
 }
 
+// fromPeer is a connection that comes from an address.
+type fromPeer struct {
+	net.Conn
+	peer net.Addr
+}
+
+func (c fromPeer) RemoteAddr() net.Addr { return c.peer }
+
+// TestOnlyALocalProxyHasLocalClients: any host of a private network may send a header, and guest is admitted from loopback.
+func TestOnlyALocalProxyHasLocalClients(t *testing.T) {
+	for _, header := range []string{"TCP4 127.0.0.1 127.0.0.1", "TCP4 127.8.8.8 192.0.2.1", "TCP6 ::1 ::1", "TCP6 ::ffff:127.0.0.1 ::1"} {
+		for peer, local := range map[net.Addr]bool{
+			&net.TCPAddr{IP: net.IPv4(10, 0, 0, 9), Port: 1}: false, &net.TCPAddr{IP: net.IPv6loopback, Port: 1}: true, &net.UnixAddr{Net: "unix"}: true,
+		} {
+			proxy, server := net.Pipe()
+			go func() {
+				defer proxy.Close()
+				io.WriteString(proxy, "PROXY "+header+" 4711 5672\r\n")
+			}()
+			conn, err := readProxyHeader(fromPeer{server, peer})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := conn.RemoteAddr(); strings.HasSuffix(got.String(), ":4711") != local || !local && got != peer {
+				t.Errorf("%s from %v is taken for %v", header, peer, got)
+			}
+		}
+	}
+}
+
 func TestProxyHeaders(t *testing.T) {
 	a := newAuthority(t)
 	here := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
