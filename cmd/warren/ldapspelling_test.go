@@ -19,3 +19,18 @@ auth_ldap.queries.vhost_access = {'not', `+bob+"}\n")
 		}
 	}
 }
+
+// TestAMissingEntryIsNotAnEntryWithoutTheAttribute: a negation admits only who is known not to have the value.
+func TestAMissingEntryIsNotAnEntryWithoutTheAttribute(t *testing.T) {
+	s := newSigner(t)
+	s.server()
+	d := newSlapd(t, s)
+	for dn, admitted := range map[string]bool{"${user_dn}": true, "uid=${username},ou=moved,dc=example,dc=com": false} {
+		e := enter(t, d.asked(s)+`auth_ldap.user_dn_pattern = uid=${username},ou=people,dc=example,dc=com
+auth_ldap.queries.vhost_access = {'not', {equals, {attribute, "`+dn+`", "title"}, "banned"}}
+`)
+		if _, err := e.dial("ann", "ann1", "/"); (err == nil) != admitted {
+			t.Errorf("%s: %v", dn, err)
+		}
+	}
+}

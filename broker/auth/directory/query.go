@@ -241,7 +241,7 @@ func compileWords(term any, isPattern bool) (words, error) {
 	return func(e *evaluation) ([]string, error) {
 		entries, err := e.search(e.fillDN(dn), ldap.ScopeBaseObject, "(objectClass=*)", name)
 		if len(entries) == 0 {
-			return nil, unlessUndecided(err)
+			return nil, cmp.Or(err, errUndecided) // not an entry without the attribute, which a negation would admit
 		}
 		return entries[0].GetEqualFoldAttributeValues(name), nil
 	}, nil
