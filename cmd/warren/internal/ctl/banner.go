@@ -4,10 +4,14 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/warrenmq/warren/broker/redact"
 )
 
 // bannerOf returns a banner whose placeholders are expanded by fill.
-func bannerOf(text string) func(*call) string { return func(c *call) string { return c.fill(text) } }
+func bannerOf(text string) func(*call) string {
+	return func(c *call) string { return redact.URLs(c.fill(text)) }
+}
 
 var placeholder = regexp.MustCompile(`\{\w+(:q)?\}`)
 

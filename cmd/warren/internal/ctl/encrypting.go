@@ -1,13 +1,13 @@
 package ctl
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"strconv"
 	"strings"
 
-	"github.com/warrenmq/warren/broker/plaintext"
 	"github.com/warrenmq/warren/broker/settings"
 )
 
@@ -59,12 +59,11 @@ func (c *call) passphrase() (string, error) {
 	if len(c.args) > 1 {
 		return c.args[1], nil
 	}
-	text, err := io.ReadAll(io.LimitReader(c.Stdin, 64<<10))
-	if err != nil {
+	first, err := c.secretLine()
+	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fail(exitUnavailable, "%v", err)
 	}
-	first, _, _ := strings.Cut(string(plaintext.Of(text)), "\n")
-	if first = strings.TrimRight(first, "\r"); first == "" {
+	if first = strings.TrimRight(first, "\r\n"); first == "" {
 		return "", fail(exitUsage, "there is no passphrase: it is the second argument, or the first line of the standard input")
 	}
 	return first, nil

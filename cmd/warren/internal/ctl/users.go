@@ -6,9 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
+
+	terminal "golang.org/x/term"
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/plaintext"
@@ -146,11 +150,20 @@ func (c *call) password() (string, error) {
 
 // typedPassword reads a password from a line of standard input. As in RabbitMQ, spaces around it do not count.
 func (c *call) typedPassword() (string, error) {
-	line, err := bufio.NewReader(plaintext.Reader(c.Stdin)).ReadString('\n')
+	line, err := c.secretLine()
 	if line = strings.TrimSpace(line); line == "" {
 		return "", errors.Join(fail(exitData, "the password is empty"), err)
 	}
 	return line, nil
+}
+
+// secretLine reads a line of standard input. A terminal does not show it.
+func (c *call) secretLine() (string, error) {
+	if f, is := c.Stdin.(*os.File); is && terminal.IsTerminal(int(f.Fd())) {
+		line, err := terminal.ReadPassword(int(f.Fd()))
+		return string(line), err
+	}
+	return bufio.NewReader(plaintext.Reader(io.LimitReader(c.Stdin, 64<<10))).ReadString('\n')
 }
 
 func addUser(c *call) (output, error) {
