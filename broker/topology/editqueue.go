@@ -229,6 +229,22 @@ func (e *Editor) createQueue(c *Catalog, v *VHost, q *Queue, by Actor) (meta.Txn
 	return meta.Txn{Guards: []meta.Guard{v.guard(), absent}, Ops: []meta.Op{put(k, &q.QueueRecord, !q.Lasting())}}, nil
 }
 
+// allowDeadLetters checks that the actor could itself take the queue's messages and publish them where its arguments send them.
+func allowDeadLetters(c *Catalog, v *VHost, q *Queue, exchange string, by Actor) *protocol.Error {
+	if refusal := by.Authorize(c, v.Name, Read, "queue", q.Name); refusal != nil {
+		return refusal
+	}
+	if refusal := by.Authorize(c, v.Name, Write, "exchange", exchange); refusal != nil {
+		return refusal
+	}
+	value, _ := q.Table.Get("x-dead-letter-routing-key")
+	key, given := value.(string)
+	if x := v.Exchange(exchange); given && x != nil && x.Type == "topic" {
+		return by.AuthorizeTopic(c, v.Name, Write, exchange, key)
+	}
+	return nil
+}
+
 func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.Error {
 	where := check.QueueName(v.Name, q.Name)
 	if refusal := wrongType(where, q); refusal != nil {
@@ -239,10 +255,7 @@ func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.
 		if !isText {
 			return protocol.PreconditionFailed("invalid type '%s' for arg 'x-dead-letter-exchange' in %s", protocol.TypeName(value), where)
 		}
-		if refusal := by.Authorize(c, v.Name, Read, "queue", q.Name); refusal != nil {
-			return refusal
-		}
-		if refusal := by.Authorize(c, v.Name, Write, "exchange", name); refusal != nil {
+		if refusal := allowDeadLetters(c, v, q, name, by); refusal != nil {
 			return refusal
 		}
 	}

@@ -40,5 +40,16 @@ func (p *TopicPermission) Permits(o Operation, routingKey string) bool {
 	if o == Write {
 		return p.write.Match(routingKey)
 	}
-	return p.read.Match(routingKey)
+	widens := func(variable, value string) bool { return strings.Contains(p.Read, variable) && HasWildcard(value) }
+	return p.read.Match(routingKey) && !widens("{username}", p.User) && !widens("{vhost}", p.VHost)
+}
+
+// HasWildcard reports whether a name would select other names' messages as part of a binding's key.
+func HasWildcard(name string) bool {
+	for word := range strings.SplitSeq(name, ".") {
+		if word == "*" || word == "#" {
+			return true
+		}
+	}
+	return false
 }

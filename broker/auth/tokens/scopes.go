@@ -11,6 +11,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/pattern"
+	"github.com/warrenmq/warren/broker/topology"
 )
 
 // grants are what the scopes of a token allow.
@@ -157,8 +158,28 @@ func (g *grants) allow(q auth.Question) bool {
 		case s.permission != q.Permission || !g.match(q.Name, s.patterns[1], q.VHost):
 			return false
 		}
-		return q.Resource != "topic" || len(s.patterns) == 3 && g.match(q.RoutingKey, s.patterns[2], q.VHost)
+		return q.Resource != "topic" || len(s.patterns) == 3 && g.match(q.RoutingKey, s.patterns[2], q.VHost) && !g.widens(s, q.VHost)
 	})
+}
+
+// widens reports whether a variable puts a wildcard into the binding keys that a scope allows.
+func (g *grants) widens(s scope, vhost string) bool {
+	return s.permission == "read" && slices.ContainsFunc(variable.FindAllString(s.patterns[2], -1), func(found string) bool {
+		value, _ := g.valueOf(found, vhost)
+		return topology.HasWildcard(value)
+	})
+}
+
+// valueOf returns what a variable stands for. If no claim has a string for it, that is its name.
+func (g *grants) valueOf(placeholder, vhost string) (value string, known bool) {
+	name := placeholder[1 : len(placeholder)-1]
+	if name == "vhost" {
+		return vhost, true
+	}
+	if value, known = g.claims[name].(string); !known {
+		value = name
+	}
+	return value, known
 }
 
 // variable matches a placeholder in a scope: a claim of the token, or the vhost.
@@ -171,15 +192,9 @@ func (g *grants) match(text, wanted, vhost string) bool {
 		quote = regexp.QuoteMeta
 	}
 	wanted = variable.ReplaceAllStringFunc(wanted, func(found string) string {
-		name := found[1 : len(found)-1]
-		value, isText := g.claims[name].(string)
-		switch {
-		case name == "vhost":
-			value = vhost
-		case !isText && g.regex: // a quantifier, such as {2}
+		value, known := g.valueOf(found, vhost)
+		if !known && g.regex { // a quantifier, such as {2}
 			return found
-		case !isText:
-			value = name
 		}
 		return quote(value)
 	})

@@ -37,3 +37,17 @@ func TestAScopeAllowsOnlyWhatItNames(t *testing.T) {
 		}
 	}
 }
+
+// TestAClaimPutsNoWildcardIntoABinding: who can choose the name # would read everybody's messages.
+func TestAClaimPutsNoWildcardIntoABinding(t *testing.T) {
+	for name, may := range map[string]bool{"ann": true, "a#": true, "#": false, "*": false, "ann.#": false} {
+		for _, regex := range []bool{false, true} {
+			g := must((&Server{Regex: regex}).grants(jwt.MapClaims{"sub": name, "scope": "read:v/x/to-all.{sub} write:v/x/to-all.{sub}"}))
+			q := auth.Question{VHost: "v", Resource: "topic", Name: "x", Permission: "read", RoutingKey: "to-all." + name}
+			reads := g.allow(q)
+			if q.Permission = "write"; reads != may || !g.allow(q) {
+				t.Errorf("%q, regex %v: reads %v, writes %v", name, regex, reads, g.allow(q))
+			}
+		}
+	}
+}
