@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -139,5 +140,67 @@ func TestTheNameOfAQueueBeginsWithItsPrefix(t *testing.T) {
 	}
 	if q, err := e.channel("/").QueueDeclare("named", true, false, false, false, amqp.Table{"x-name-prefix": strings.Repeat("x", 65)}); q.Name != "named" {
 		t.Errorf("a queue with a name: %q, %v", q.Name, err)
+	}
+}
+
+// TestTopicPermissionsHaveNoWayRound by a name that is a wildcard, or by the key of dead letters.
+func TestTopicPermissionsHaveNoWayRound(t *testing.T) {
+	e := enter(t, "")
+	for user, binds := range map[string]bool{"ann": true, "a#": true, "#": false, "a.*": false} {
+		name := url.PathEscape(user)
+		e.mustAPI(201, "PUT", "/users/"+name, `{"password":"p","tags":""}`)
+		e.mustAPI(201, "PUT", "/permissions/%2F/"+name, `{"configure":".*","write":".*","read":".*"}`)
+		e.mustAPI(201, "PUT", "/topic-permissions/%2F/"+name, `{"exchange":"amq.topic","write":"^own$","read":"^{username}$"}`)
+		conn := e.mustDial(user, "p", "/")
+		declare := func(arguments amqp.Table, key string) error {
+			ch, err := conn.Channel()
+			if err != nil {
+				t.Fatal(err)
+			}
+			q, err := ch.QueueDeclare("", false, false, true, false, arguments)
+			if err != nil || key == "" {
+				return err
+			}
+			return ch.QueueBind(q.Name, key, "amq.topic", false, nil)
+		}
+		if err := declare(nil, user); (err == nil) != binds {
+			t.Errorf("%s binds its name: %v", user, err)
+		}
+		for to, may := range map[[2]string]bool{{"amq.topic", "own"}: true, {"amq.topic", "other"}: false, {"amq.direct", "other"}: true, {"absent", "other"}: true} {
+			err := declare(amqp.Table{"x-dead-letter-exchange": to[0], "x-dead-letter-routing-key": to[1]}, "")
+			if (err == nil) != may || err != nil && !strings.Contains(err.Error(), "write access to topic 'other'") {
+				t.Errorf("%s sends dead letters to %v: %v", user, to, err)
+			}
+		}
+	}
+}
+
+// TestAFormOfAnotherSiteChangesNothing, although the browser adds the password that it keeps.
+func TestAFormOfAnotherSiteChangesNothing(t *testing.T) {
+	const other, named = "http://other.example", "http://tools.example"
+	e := enter(t, "management.cors.allow_origins.1 = *\nmanagement.cors.allow_origins.2 = "+named)
+	own := "http://" + e.address("http")
+	for _, c := range []struct {
+		site, origin, kind string
+		status             int
+	}{
+		{"", "", "application/x-www-form-urlencoded", 200}, // curl -d
+		{"cross-site", other, "text/plain; charset=UTF-8", 403},
+		{"same-site", other, "", 403},
+		{"", other, "Text/Plain", 403},
+		{"", "null", "text/plain", 403},
+		{"", own, "text/plain", 200},
+		{"same-origin", other, "text/plain", 200}, // behind a proxy
+		{"cross-site", named, "text/plain", 200},
+		{"cross-site", other, "application/json", 200}, // the browser has asked first
+	} {
+		body := `{"routing_key":"q","properties":{},"payload_encoding":"string","payload":""}`
+		status, said := e.get(http.DefaultClient, "POST", own+"/api/exchanges/%2F/amq.default/publish", body, func(r *http.Request) {
+			r.Header = http.Header{"Sec-Fetch-Site": {c.site}, "Origin": {c.origin}, "Content-Type": {c.kind}}
+			r.SetBasicAuth("app", "app")
+		})
+		if status != c.status {
+			t.Errorf("%+v: %d %s", c, status, said)
+		}
 	}
 }
