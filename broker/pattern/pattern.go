@@ -120,11 +120,12 @@ func (p *Pattern) Match(name string) bool {
 			return answer.(bool)
 		}
 	}
-	found, _ := p.search(name)
+	found, _ := p.Search(name)
 	return found
 }
 
-func (p *Pattern) search(name string) (found, decided bool) {
+// Search is Match for callers that negate the result. decided is false if the search has exceeded the step limit.
+func (p *Pattern) Search(name string) (found, decided bool) {
 	switch {
 	case p.linear != nil:
 		return strings.Contains(name, p.needs) && p.linear.MatchString(name), true
@@ -163,7 +164,7 @@ func (p *Pattern) Precompute(names iter.Seq[string]) (forget func(), err error) 
 	var spent time.Duration
 	for name := range names {
 		began := time.Now()
-		found, decided := p.search(name)
+		found, decided := p.Search(name)
 		spent += min(time.Since(began), searchTime)
 		if _, known := p.answers.LoadOrStore(name, found); !known {
 			p.precomputed.Add(1)

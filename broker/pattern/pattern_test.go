@@ -128,7 +128,7 @@ func TestNoNameTakesLong(t *testing.T) {
 		}
 	}
 	for _, endless := range []string{`(?R)`, `(?!(?R))`, `(a|(?1))*+b`} {
-		if found, decided := Stored(endless).search(long); found || decided {
+		if found, decided := Stored(endless).Search(long); found || decided {
 			t.Errorf("%s: found %t, decided %t", endless, found, decided)
 		}
 	}

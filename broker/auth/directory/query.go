@@ -197,14 +197,20 @@ func compilePair(t erlang.Tuple, match bool) (Query, error) {
 	}, nil
 }
 
-// matchAny reports whether one of the texts matches one of the patterns. If none does and a pattern is invalid, that is undecided.
+// matchAny reports whether one of the texts matches one of the patterns. If none does and a pattern is invalid or too slow, that is undecided.
 func matchAny(texts, patterns []string) (yes bool, undecided error) {
 	for _, source := range patterns {
 		p, err := pattern.Compile(source)
 		if err != nil {
 			undecided = errUndecided
-		} else if slices.ContainsFunc(texts, p.Match) {
-			return true, nil
+			continue
+		}
+		for _, text := range texts {
+			if found, decided := p.Search(text); found {
+				return true, nil
+			} else if !decided {
+				undecided = errUndecided
+			}
 		}
 	}
 	return false, undecided

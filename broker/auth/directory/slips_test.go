@@ -6,6 +6,7 @@ import "testing"
 func TestAFaultyComparisonDeniesBelowNot(t *testing.T) {
 	for text, may := range map[string]bool{
 		`{'not', {match, "${username}", "^(eve"}}`:                    false,
+		`{'not', {match, "${username}", "(?R)"}}`:                     false, // the search gives up
 		`{'not', {equals, "${user_name}", "eve"}}`:                    false,
 		`{'not', {match, "eve", {string, "^${userName}"}}}`:           false,
 		`{'not', {equals, {attribute, "${dn}", "ou"}, "banned"}}`:     false,
