@@ -81,7 +81,7 @@ func (q *request) putExchange(body api.Object) (*api.Answer, error) {
 func (q *request) declareExchange(vhost, name string, body api.Object) (created bool, err error) {
 	d := topology.ExchangeDeclaration{VHost: vhost, Name: name}
 	if d.Type, err = api.Text(body, "type", "direct"); err != nil {
-		return false, api.BadRequest(fmt.Sprintf("invalid exchange type '%v'", body["type"]))
+		return false, api.BadRequest(fmt.Sprintf("invalid exchange type '%s'", api.Shown(body["type"])))
 	}
 	for key, into := range map[string]*bool{"durable": &d.Durable, "auto_delete": &d.AutoDelete, "internal": &d.Internal} {
 		if *into, err = api.Flag(body, key); err != nil {

@@ -223,7 +223,7 @@ func erlangError(err error, o api.Object) error {
 	var f *api.Failure
 	switch {
 	case errors.Is(err, topology.ErrNoVHost):
-		return api.BadRequest(fmt.Sprintf("Please create virtual host \"%v\" prior to importing definitions.", o["vhost"]))
+		return api.BadRequest(fmt.Sprintf("Please create virtual host \"%s\" prior to importing definitions.", api.Shown(o["vhost"])))
 	case errors.Is(err, topology.ErrNoVHostOrUser):
 		return api.BadRequest(fmt.Sprintf("{no_such_user,%s}", erlang.Term(o["user"])))
 	case errors.Is(err, topology.ErrNoExchange):
@@ -255,9 +255,9 @@ func asTerm(f *api.Failure) *api.Failure {
 // errorContext returns a suffix that identifies the parameter or policy with the error.
 func errorContext(o api.Object) string {
 	if o["component"] != nil {
-		return fmt.Sprintf(" (vhost: \"%v\" / component: \"%v\" / key: \"%v\")", o["vhost"], o["component"], o["name"])
+		return fmt.Sprintf(" (vhost: \"%s\" / component: \"%s\" / key: \"%s\")", api.Shown(o["vhost"]), api.Shown(o["component"]), api.Shown(o["name"]))
 	}
-	return fmt.Sprintf(" (vhost: \"%v\" key: \"%v\")", o["vhost"], o["name"])
+	return fmt.Sprintf(" (vhost: \"%s\" key: \"%s\")", api.Shown(o["vhost"]), api.Shown(o["name"]))
 }
 
 // importer is the actor that declares imported objects. It has the importing user's name and may declare anything.

@@ -44,3 +44,18 @@ func TestConditionsOfADeletionHoldAsScriptsSpellThem(t *testing.T) {
 	}
 	w.do(204, "DELETE", "/queues/%2F/q?if-empty=False", "")
 }
+
+// TestAValueThatIsNoNameIsShownAsItWasSent, not as Go prints it.
+func TestAValueThatIsNoNameIsShownAsItWasSent(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", `{"durable":true}`)
+	for _, c := range [][3]string{
+		{"PUT", "/exchanges/%2F/x", `{"type":{"a":null}}`},
+		{"PUT", "/queues/%2F/other", `{"durable":true,"node":{"a":null}}`},
+		{"POST", "/queues/%2F/q/get", `{"count":1,"encoding":"auto","ackmode":{"a":null}}`},
+	} {
+		if got := w.do(400, c[0], c[1], c[2]); !strings.Contains(got.body, `{\"a\":null}`) {
+			t.Errorf("%s: %s", c[1], got.body)
+		}
+	}
+}

@@ -145,6 +145,15 @@ func Text(body Object, key, otherwise string) (string, error) {
 	return "", BadRequest([]any{"not_string", key})
 }
 
+// Shown formats a value that should have been a string, for an error message: a string as it is, anything else as JSON.
+func Shown(value any) string {
+	if text, is := value.(string); is {
+		return text
+	}
+	text, _ := json.Marshal(value) // it was decoded from JSON
+	return string(text)
+}
+
 // OrNone reads an optional object. Null counts as none, and so does an empty list, which is how Erlang encodes an empty object.
 func OrNone(value any) (o Object, ok bool) {
 	if list, isList := value.([]any); isList {

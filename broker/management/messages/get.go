@@ -49,7 +49,7 @@ func (q *request) getMessages() (*api.Answer, error) {
 	}
 	mode, _ := body["ackmode"].(string)
 	if !slices.Contains(ackModes, mode) {
-		return nil, api.BadRequest(fmt.Sprintf("Invalid ackmode value: %v. Valid values are: %s", body["ackmode"], strings.Join(ackModes, ", ")))
+		return nil, api.BadRequest(fmt.Sprintf("Invalid ackmode value: %s. Valid values are: %s", api.Shown(body["ackmode"]), strings.Join(ackModes, ", ")))
 	}
 	encoding, _ := body["encoding"].(string)
 	if encoding != "auto" && encoding != "base64" {

@@ -320,7 +320,7 @@ func (s *API) Declare(q *api.Request, vhost, name string, body api.Object) (crea
 		name, _ := node.(string)
 		leader, is := s.Named(name)
 		if !is {
-			return false, api.BadRequest(fmt.Sprintf("Node %v is not a cluster member", node))
+			return false, api.BadRequest(fmt.Sprintf("Node %s is not a cluster member", api.Shown(node)))
 		}
 		d.Leader = leader.ID
 	}
