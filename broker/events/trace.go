@@ -15,6 +15,7 @@ type Passing struct {
 	Revision                int64 // of a Catalog that had the vhost: a later one of its name gets no trace
 	Channel                 uint16
 	Exchange, RoutingKey    []byte
+	Hidden                  []string // the keys of BCC, which Properties no longer has
 	Properties              protocol.Properties
 	Body                    []byte
 }
@@ -52,7 +53,7 @@ func (a *Announcer) Delivered(p *Passing, queue string, redelivered bool) {
 func (a *Announcer) trace(p *Passing, key string, more protocol.Field) {
 	list := protocol.PropertyList{Present: protocol.FlagHeaders, Headers: protocol.Table{
 		{Key: "exchange_name", Value: string(p.Exchange)},
-		{Key: "routing_keys", Value: protocol.ArrayOf(routing.Keys(p.RoutingKey, p.Properties, "CC", "BCC"))},
+		{Key: "routing_keys", Value: protocol.ArrayOf(append(routing.Keys(p.RoutingKey, p.Properties, "CC"), p.Hidden...))},
 		{Key: "properties", Value: properties(p.Properties)},
 		{Key: "node", Value: a.Name},
 		{Key: "vhost", Value: p.VHost},

@@ -130,7 +130,7 @@ func (w *writer) tellConsumerGone(c *consumer) {
 func (s *Session) passing(channel uint16, m *message.Message) *events.Passing {
 	return &events.Passing{
 		VHost: s.vhost, User: s.principal.Name(), Connection: s.name, Channel: channel, Exchange: m.Exchange, RoutingKey: m.RoutingKey,
-		Properties: m.Props, Body: m.Body, Revision: s.admitted,
+		Hidden: m.HiddenKeys(), Properties: m.Props, Body: m.Body, Revision: s.admitted,
 	}
 }
 

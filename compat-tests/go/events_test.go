@@ -266,6 +266,20 @@ func TestFirehose(t *testing.T) {
 	}
 }
 
+func TestFirehoseShowsAllRoutingKeys(t *testing.T) {
+	api := manage(t)
+	vhost, inPath := api.vhost()
+	api.must(http.StatusNoContent, http.MethodPut, "/vhosts/"+inPath, map[string]any{"tracing": true})
+	c := api.enter(vhost)
+	traces, q := c.exclusiveQueue(), c.exclusiveQueue()
+	c.bind(traces, "#", "amq.rabbitmq.trace", nil)
+	ds := c.consumeWith(traces, "", true, nil)
+	c.send("", q, amqp.Publishing{Headers: amqp.Table{"CC": []any{"shown"}, "BCC": []any{"hidden"}}})
+	equal(t, "published", c.next(ds).Headers["routing_keys"], any([]any{q, "shown", "hidden"}))
+	c.get(q)
+	equal(t, "delivered", c.next(ds).Headers["routing_keys"], any([]any{q, "shown", "hidden"}))
+}
+
 func TestFirehoseShowsTheHeadersThatADeliveryGets(t *testing.T) {
 	api := manage(t)
 	vhost, inPath := api.vhost()
