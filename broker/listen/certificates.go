@@ -158,7 +158,9 @@ func (i Identity) sum() [sha256.Size]byte {
 }
 
 func (i Identity) load() (*tls.Config, authorities, error) {
-	config := &tls.Config{MinVersion: max(i.Least, tls.VersionTLS12), MaxVersion: i.Most, CipherSuites: i.Ciphers, CurvePreferences: i.Groups, SessionTicketsDisabled: i.Whole}
+	config := &tls.Config{
+		MinVersion: max(i.Least, tls.VersionTLS12), MaxVersion: i.Most, CipherSuites: i.Ciphers, CurvePreferences: i.Groups, SessionTicketsDisabled: i.Whole,
+	}
 	for _, p := range append([]Pair{i.Pair}, i.Others...) {
 		pair, err := p.Load(i.Password)
 		if err != nil {

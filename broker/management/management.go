@@ -157,7 +157,7 @@ func (s *Server) routeOf(w http.ResponseWriter, r *http.Request, place *api.Plac
 		w.WriteHeader(http.StatusOK)
 		return nil
 	}
-	if s.Origins.forged(r) {
+	if route.Need != api.Nobody && s.Origins.forged(r) {
 		const why = "HTTP access denied: cross-site request. Send it as application/json, from an origin in management.cors.allow_origins"
 		(&api.Failure{Status: http.StatusForbidden, Kind: "forbidden", Reason: why}).Send(w)
 		return nil
