@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/plaintext"
 	"github.com/warrenmq/warren/broker/settings"
 )
 
@@ -59,11 +60,12 @@ func (c *call) passphrase() (string, error) {
 	if len(c.args) > 1 {
 		return c.args[1], nil
 	}
-	first, err := c.secretLine()
+	text, err := c.secretLine()
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fail(exitUnavailable, "%v", err)
 	}
-	if first = strings.TrimRight(first, "\r\n"); first == "" {
+	first, _, _ := strings.Cut(string(plaintext.Of([]byte(text))), "\n") // as the broker reads the passphrase's file
+	if first = strings.TrimRight(first, "\r"); first == "" {
 		return "", fail(exitUsage, "there is no passphrase: it is the second argument, or the first line of the standard input")
 	}
 	return first, nil

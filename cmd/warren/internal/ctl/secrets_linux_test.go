@@ -65,3 +65,12 @@ func TestABannerShowsNoPassword(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestAPassphraseIsTheFirstLine however lines end: the broker reads its file so, and could not decrypt otherwise.
+func TestAPassphraseIsTheFirstLine(t *testing.T) {
+	for _, text := range []string{"first", "first\nsecond\n", "first\r\nsecond\r\n", "first\rsecond\r"} {
+		if got, err := (&call{Invocation: Invocation{Stdin: strings.NewReader(text)}}).passphrase(); got != "first" {
+			t.Errorf("%q: %q, %v", text, got, err)
+		}
+	}
+}
