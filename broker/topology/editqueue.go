@@ -44,8 +44,8 @@ func (d *QueueDeclaration) GenerateName() *protocol.Error {
 	switch {
 	case len(given) > namePrefixMax:
 		return protocol.PreconditionFailed("Queue name prefix '%s' exceeds the %d-byte limit", prefix, namePrefixMax)
-	case strings.HasPrefix(prefix, DirectReplyTo): // such a queue would be taken for a requester
-		return protocol.AccessRefused("queue name prefix '%s' is reserved for direct replies", prefix)
+	case strings.HasPrefix(prefix, reserved+"rabbitmq."): // the name could be taken for one of DirectReplyTo
+		return protocol.AccessRefused("queue name prefix '%s' contains reserved prefix 'amq.rabbitmq.*'", prefix)
 	}
 	d.Generated = RandomName(cmp.Or(prefix, "amq.gen") + "-")
 	return nil

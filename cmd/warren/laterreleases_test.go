@@ -129,6 +129,7 @@ func TestTheNameOfAQueueBeginsWithItsPrefix(t *testing.T) {
 	for prefix, want := range map[any]string{
 		"orders": `^orders-[\w-]{22}$`, "a\r\nb": `^ab-`, "": `^amq\.gen-`, int32(1): `^amq\.gen-`, strings.Repeat("x", 64): `^x{64}-`,
 		strings.Repeat("x", 65): `\(406\).*exceeds the 64-byte limit`, "amq.rabbitmq.reply-to.x": `\(403\)`,
+		"amq.rabbitmq.reply": `\(403\)`, // the random part may begin with "to"
 	} {
 		q, err := e.channel("/").QueueDeclare("", false, false, true, false, amqp.Table{"x-name-prefix": prefix})
 		if err != nil {
