@@ -53,7 +53,7 @@ func (a *Announcer) Delivered(p *Passing, queue string, redelivered bool) {
 func (a *Announcer) trace(p *Passing, key string, more protocol.Field) {
 	list := protocol.PropertyList{Present: protocol.FlagHeaders, Headers: protocol.Table{
 		{Key: "exchange_name", Value: string(p.Exchange)},
-		{Key: "routing_keys", Value: protocol.ArrayOf(append(routing.Keys(p.RoutingKey, p.Properties, "CC"), p.Hidden...))},
+		{Key: "routing_keys", Value: protocol.ArrayOf(append(routing.Keys(p.RoutingKey, p.Properties), p.Hidden...))},
 		{Key: "properties", Value: properties(p.Properties)},
 		{Key: "node", Value: a.Name},
 		{Key: "vhost", Value: p.VHost},

@@ -125,7 +125,7 @@ func publicKeys(m *message.Message) []string {
 	if m.Flags&message.FlagRekeyed != 0 {
 		return []string{string(m.RoutingKey)}
 	}
-	return routing.Keys(m.RoutingKey, m.Props, "CC")
+	return routing.Keys(m.RoutingKey, m.Props)
 }
 
 // withoutCycles removes the queues from a route to which the message would return without a client having rejected it in between. The

@@ -134,7 +134,6 @@ func (q *request) messageSizes() (*api.Answer, error) {
 	return api.OK(list)
 }
 
-// hashPassword uses the broker's configured algorithm if RabbitMQ supports it, and SHA-256 otherwise.
 func (q *request) hashPasswordInPath() (*api.Answer, error) {
 	return q.hashPassword(q.Values["password"])
 }
@@ -151,6 +150,7 @@ func (q *request) hashPasswordInBody() (*api.Answer, error) {
 	return q.hashPassword(password)
 }
 
+// hashPassword uses the broker's configured algorithm if RabbitMQ supports it, and SHA-256 otherwise.
 func (q *request) hashPassword(password string) (*api.Answer, error) {
 	algorithm := q.Authority.Algorithm()
 	if algorithm == auth.Argon2 {

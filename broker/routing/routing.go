@@ -82,17 +82,15 @@ func NewMessage(key string, props protocol.Properties) *Message {
 	return &Message{Key: key, Properties: props, Headers: headers}
 }
 
-// Keys returns a message's routing key and the additional ones in the named headers (CC, BCC).
-func Keys(own []byte, props protocol.Properties, names ...string) []string {
+// Keys returns a message's routing key and the additional ones in its header CC.
+func Keys(own []byte, props protocol.Properties) []string {
 	keys := []string{string(own)}
 	headers, _ := props.Headers()
-	for _, name := range names {
-		value, _ := headers.Lookup(name)
-		list, _ := value.Array()
-		for element := range list.Each {
-			if element.Tag == 'S' {
-				keys = append(keys, string(element.Data))
-			}
+	value, _ := headers.Lookup("CC")
+	list, _ := value.Array()
+	for element := range list.Each {
+		if element.Tag == 'S' {
+			keys = append(keys, string(element.Data))
 		}
 	}
 	return keys
