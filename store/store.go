@@ -20,6 +20,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/warrenmq/warren/store/format"
+	"github.com/warrenmq/warren/store/keys"
 	"github.com/warrenmq/warren/store/meter"
 	"github.com/warrenmq/warren/store/values"
 )
@@ -75,6 +76,7 @@ type Store struct {
 	lives     lives
 	commits   atomic.Uint64 // number of synced commits
 	confirmed atomic.Uint64 // sequence number after the last of them
+	unsynced  atomic.Bool   // a batch may have been committed lazily since
 	stall     stallWatch
 	reclaimer *reclaimer
 	pacer     *pacer
@@ -288,6 +290,7 @@ func (s *Store) Commit(b *Batch, done func()) {
 		return // the process is ending: done is never called
 	}
 	s.commits.Add(1)
+	s.unsynced.Store(false)
 	if end, ok := s.apply(b, true); ok {
 		s.pending <- commit{batch: b, end: end, done: done}
 	}
@@ -342,7 +345,19 @@ func (s *Store) CommitLazily(b *Batch) {
 		defer s.mu.Unlock()
 	}
 	s.apply(b, false)
+	s.unsynced.Store(true)
 	b.Close()
+}
+
+// Sync is AfterCommits that includes the batches that were committed lazily. It causes a sync unless one has followed them.
+func (s *Store) Sync(done func()) {
+	if !s.unsynced.Load() {
+		s.AfterCommits(done)
+		return
+	}
+	b := s.NewBatch()
+	mustAdd(b.writes.Delete(keys.MetaPrefix, nil)) // a file of the log with only empty batches would pass for one that has lost its records
+	s.Commit(b, done)
 }
 
 // sync waits for the syncs in order, updates the synced mark, and runs the callbacks.

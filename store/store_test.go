@@ -399,3 +399,29 @@ func TestFillingIsSignalledByWhatIsWritten(t *testing.T) {
 	}
 	must(t, s.Close())
 }
+
+// TestSyncCoversLazyCommits, with no sync of its own if another commit has followed them.
+func TestSyncCoversLazyCommits(t *testing.T) {
+	for _, followed := range []bool{false, true} {
+		fs := vfs.NewCrashableMem()
+		s := openAt(t, fs)
+		before, _ := s.Written()
+		b := s.NewBatch()
+		b.Set([]byte("lazy"), []byte("1"))
+		s.CommitLazily(b)
+		if followed {
+			s.set(t, "other", "2")
+		}
+		done := make(chan struct{})
+		s.Sync(func() { close(done) })
+		<-done
+		left := fs.CrashClone(vfs.CrashCloneCfg{})
+		if syncs, _ := s.Written(); syncs != before+1 {
+			t.Errorf("followed by a commit: %v; %d syncs", followed, syncs-before)
+		}
+		must(t, s.Close())
+		s = openAt(t, left)
+		s.want(t, "lazy", "1")
+		must(t, s.Close())
+	}
+}

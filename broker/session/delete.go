@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
@@ -155,7 +156,9 @@ func (w *writer) deleteAtOnce(o *writerChannel, s *slot, q *topology.Queue, m *p
 		answer := unless(m.NoWait, &protocol.QueueDeleteOk{MessageCount: uint32(e.Ready)})
 		lasting.then(func() { w.box.order(func(w *writer) { w.answerDeletion(s, q, answer) }) })
 	})
-	w.propose(q.Group, &queue.Delete{Queue: queue.ID(q.ID), Request: request})
+	if b := w.backend(q.Group); b != nil { // it shares the sync of the metadata
+		b.DoLeniently(&queue.Delete{Queue: queue.ID(q.ID), Request: request}, dispatch.Lenience{Deferrable: true})
+	}
 	w.flush()
 	go func() {
 		if err := w.env.Editor.DeleteQueue(w.acting(), q.VHost, q.Name, q.ID, lasting.done); err != nil {

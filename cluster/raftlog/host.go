@@ -151,6 +151,12 @@ func (h *Host) Open(group uint64, members []uint64, machine oplog.Machine) (oplo
 	return m, nil
 }
 
+// AfterRound runs f on the first worker, after the round in which it writes the batches that are due. A sync that f asks for then covers them.
+func (h *Host) AfterRound(f func()) {
+	w := h.workers[0]
+	w.call(func() { w.after = append(w.after, f) })
+}
+
 // Has reports whether the disk holds a copy of a group that knows its members: not one that was dropped, or that never received anything.
 // An unreadable copy counts as present.
 func (h *Host) Has(group uint64) bool {

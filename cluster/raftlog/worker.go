@@ -25,7 +25,8 @@ type worker struct {
 	intake  intake
 	standIn standIn
 	disk    diskWatch
-	started bool // see starting
+	started bool     // see starting
+	after   []func() // run at the end of the pass
 
 	deferred  deferred
 	coalescer coalescer
@@ -159,6 +160,10 @@ func (w *worker) pass(t *inboxBatch) (any, stopped bool) {
 	w.runRound(r)
 	clear(r.touched)
 	*r = round{touched: r.touched[:0]}
+	for _, f := range w.after {
+		f()
+	}
+	w.after = nil
 	return any, false
 }
 

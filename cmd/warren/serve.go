@@ -302,7 +302,7 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	if len(groups) > 0 { // restored data may have more groups than the default
 		config.Groups = max(config.Groups, int(slices.Max(groups)))
 	}
-	config.Meta, config.Log = metadata, s.logs
+	config.Meta, config.Log, metadata.AfterLogs = metadata, s.logs, s.logs.AfterRound
 	return nil
 }
 

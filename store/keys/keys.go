@@ -9,6 +9,7 @@
 //	n                                 identity of the node, JSON
 //	M                                 revision of the newest metadata transaction, 8 bytes
 //	m NAME                            a metadata pair: revision of its last change, 8 bytes, then the value
+//	m                                 never has a value; it is deleted to have something to sync: see store.Store.Sync
 //	f FILE(8) ENTRY                   which entries may refer to a file of the value log: see store.extent. ENTRY is their key without the index
 //	g GROUP(8) h                      raft hard state: term, vote, commit, 8 bytes each
 //	g GROUP(8) s                      newest snapshot: see entries.Head

@@ -9,6 +9,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -20,7 +22,13 @@ import (
 // DB is the metadata of one node.
 type DB struct {
 	*meta.Memory
-	store *store.Store
+	// AfterLogs runs a function once the logs in the same store have written the batches proposed so far. A transaction then shares its sync
+	// with the commands that its watchers have proposed. Nil: it is synced at once. It is set before the first Commit.
+	AfterLogs func(func())
+
+	store    *store.Store
+	mu       sync.Mutex    // keeps the syncs in the order of the transactions
+	unsynced []func(error) // one for each transaction that is written and has not asked for its sync; they may be nil
 }
 
 // Open reads the metadata of a data directory.
@@ -65,7 +73,20 @@ func load(ctx context.Context, s *store.Store) (pairs []meta.KV, revision int64,
 	return pairs, revision, store.Explain(errors.Join(it.Error(), it.Close()))
 }
 
-// persist writes a transaction. It is called in the order of the revisions.
+// Commit implements meta.Store.
+func (d *DB) Commit(ctx context.Context, t meta.Txn, durable func(error)) (int64, error) {
+	revision, err := d.Memory.Commit(ctx, t, durable)
+	switch {
+	case err != nil || !slices.ContainsFunc(t.Ops, func(op meta.Op) bool { return !op.Ephemeral }):
+	case d.AfterLogs != nil:
+		d.AfterLogs(d.sync)
+	default:
+		d.sync()
+	}
+	return revision, err
+}
+
+// persist writes a transaction without a sync. It is called in the order of the revisions.
 func (d *DB) persist(revision int64, ops []meta.Op, durable func(error)) {
 	b := d.store.NewBatch()
 	for _, op := range ops {
@@ -77,9 +98,25 @@ func (d *DB) persist(revision int64, ops []meta.Op, durable func(error)) {
 		b.Set(keys.Meta(op.Key), append(value, op.Value...))
 	}
 	b.Set(keys.MetaRevision, binary.LittleEndian.AppendUint64(nil, uint64(revision)))
-	d.store.Commit(b, func() {
-		if durable != nil {
-			durable(nil)
+	d.store.CommitLazily(b)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.unsynced = append(d.unsynced, durable)
+}
+
+// sync has the written transactions synced.
+func (d *DB) sync() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	list := d.unsynced
+	if d.unsynced = nil; len(list) == 0 {
+		return
+	}
+	d.store.Sync(func() {
+		for _, durable := range list {
+			if durable != nil {
+				durable(nil)
+			}
 		}
 	})
 }
