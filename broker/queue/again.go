@@ -22,7 +22,7 @@ func (s *Set) answerAgain(c Command) {
 			return
 		}
 		s.answer(c.Request, Done, 0)
-	case *Declare, *Down, *Leave:
+	case *Declare, *Down, *DownEarly, *Leave:
 		s.answer(RequestOf(c), Done, 0)
 	case *Purge:
 		outcome := Done

@@ -53,6 +53,7 @@ const (
 	OpLag
 	OpRestarted
 	OpEra
+	OpDownEarly
 )
 
 // commandVersion is the encoding version in which commands are written. Older versions stay readable.

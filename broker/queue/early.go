@@ -36,6 +36,12 @@ func (a *SettleEarly) apply(s *Set) {
 	(*Settle)(a).apply(s)
 }
 
+// DownEarly is a Down that may be applied before it is on the disk. It is for a connection of a standalone broker that has no consumer in
+// the group and holds none of its messages: it delivers nothing, and after a crash the next start ends the session anyway. From format.V3 on.
+type DownEarly Down
+
+func (d *DownEarly) apply(s *Set) { (*Down)(d).apply(s) }
+
 // notePolling records that the current session gets messages from a queue ahead of the disk.
 func (s *Set) notePolling(q *queue) {
 	s.atLeast(format.V3)
@@ -68,7 +74,7 @@ func isEarly(op Op, command []byte) bool {
 	case OpGet:
 		return command[len(command)-1] == ackEarly
 	default:
-		return op == OpSettleEarly
+		return op == OpSettleEarly || op == OpDownEarly
 	}
 }
 

@@ -112,10 +112,13 @@ func (g *generator) batch() batchSteps {
 }
 
 // down ends a session, or all of a node. Its successor is another one.
-func (g *generator) down(i int) *Down {
+func (g *generator) down(i int) Command {
 	key := g.sessions[i].key
 	if g.chance(80) {
 		g.sessions[i] = g.player(key.Node, key.Session+10)
+		if g.model.format >= format.V3 && g.chance(20) {
+			return &DownEarly{Node: key.Node, First: key.Session, Last: key.Session, Request: g.request()}
+		}
 		lost := g.chance(30)
 		return &Down{Node: key.Node, First: key.Session, Last: key.Session, Lost: lost, Outlived: lost && g.chance(50), Request: g.request()}
 	}

@@ -36,6 +36,8 @@ func (m *model) commandAgain(c Command) {
 		m.answer(c.Request, Done, 0)
 	case *Detach:
 		m.answer(c.Request, Done, 0)
+	case *DownEarly:
+		m.answer(c.Request, Done, 0)
 	case *Down:
 		m.answer(c.Request, Done, 0)
 	case *Leave:

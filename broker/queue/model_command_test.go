@@ -25,7 +25,7 @@ type burst struct {
 func (b batchSteps) waitsForDisk() bool {
 	return slices.ContainsFunc(b.steps, func(step any) bool {
 		switch step := step.(type) {
-		case *SettleEarly:
+		case *SettleEarly, *DownEarly:
 			return false
 		case *Get:
 			return !step.Early
@@ -283,6 +283,8 @@ func (m *model) command(c Command) {
 		}
 	case *Down:
 		m.down(c)
+	case *DownEarly:
+		m.down((*Down)(c))
 	case *Forwarded:
 		m.forwarded(c)
 	case *StartJob, *SetJob, *Move, *TakeBack:

@@ -258,6 +258,8 @@ func RequestOf(c Command) uint32 {
 		return c.Request
 	case *Down:
 		return c.Request
+	case *DownEarly:
+		return c.Request
 	case *Leave:
 		return c.Request
 	}

@@ -27,6 +27,7 @@ var commands = [...]func(*Set) Command{
 	OpReject:      func(*Set) Command { return new(Reject) },
 	OpGet:         func(s *Set) Command { return &s.gets },
 	OpDown:        func(*Set) Command { return new(Down) },
+	OpDownEarly:   func(*Set) Command { return new(DownEarly) },
 	OpTick:        func(*Set) Command { return new(Tick) },
 	OpConfigure:   func(*Set) Command { return new(Configure) },
 	OpConfigured:  func(*Set) Command { return new(Configured) },
@@ -105,6 +106,7 @@ func (*Return) op() Op      { return OpReturn }
 func (*Reject) op() Op      { return OpReject }
 func (*Get) op() Op         { return OpGet }
 func (*Down) op() Op        { return OpDown }
+func (*DownEarly) op() Op   { return OpDownEarly }
 func (*Tick) op() Op        { return OpTick }
 func (*Configure) op() Op   { return OpConfigure }
 func (*Configured) op() Op  { return OpConfigured }
@@ -241,6 +243,8 @@ const (
 	downLost     = 1
 	downOutlived = 2
 )
+
+func (c *DownEarly) code(w *codec.Codec) { (*Down)(c).code(w) }
 
 func (c *Down) code(w *codec.Codec) {
 	w.Int64(&c.Node, &c.First, &c.Last)

@@ -388,3 +388,44 @@ func TestASlowConsumerWithoutAcksLosesNothingToADrain(t *testing.T) {
 		})
 	}
 }
+
+// TestWhichClosesGoAheadOfTheDisk: only those that give nothing back, and do not follow acks that are still to be synced.
+func TestWhichClosesGoAheadOfTheDisk(t *testing.T) {
+	get := func(p *piped) {
+		p.send(1, &protocol.BasicGet{Queue: "q"})
+		want[*protocol.BasicGetOk](p)
+		p.frame() // the header
+	}
+	getAndAck := func(times uint64) func(*node, *piped) {
+		return func(_ *node, p *piped) {
+			for tag := range times {
+				get(p)
+				p.send(1, &protocol.BasicAck{DeliveryTag: tag + 1})
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		before func(*node, *piped)
+		early  bool
+	}{
+		"a publisher":           {func(*node, *piped) {}, true},
+		"all is acknowledged":   {func(n *node, p *piped) { getAndAck(1)(n, p); p.send(1, &protocol.BasicQos{}); p.frame() }, true},
+		"acknowledged early":    {getAndAck(earlyFrom + 5), false},
+		"it holds a message":    {func(_ *node, p *piped) { get(p) }, false},
+		"it has a consumer":     {func(_ *node, p *piped) { p.fill("e", 0); p.send(1, &protocol.BasicConsume{Queue: "e", NoWait: true}) }, false},
+		"a cluster":             {func(n *node, _ *piped) { n.env.Replicated = true }, false},
+		"an upgrade is pending": {func(n *node, _ *piped) { n.env.Old = func() bool { return true } }, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			p.fill("q", 2*earlyFrom)
+			c.before(n, p)
+			synctest.Wait()
+			p.send(0, &protocol.ConnectionClose{})
+			if want[*protocol.ConnectionCloseOk](p); n.early.Load() != c.early {
+				t.Errorf("%s: early is %v", name, !c.early)
+			}
+		})
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/stats"
@@ -237,9 +238,10 @@ func (w *writer) teardown(then func()) {
 	if again := func() { w.teardown(then) }; w.torn || w.awaitStop(again) || w.awaitCommits(again) {
 		return
 	}
+	w.closeSettling()
+	w.hasten()
 	w.torn = true
 	w.unblock()
-	w.closeSettling()
 	lost := w.env.Registry.isClosed()
 	w.returnAllHeld(lost)
 	for _, o := range w.channels {
@@ -257,12 +259,35 @@ func (w *writer) teardown(then func()) {
 	}
 	for _, id := range w.visited() {
 		request := w.request(func(group.Event) { done() })
-		if w.propose(id, &queue.Down{Node: w.env.Node, First: w.id, Last: w.id + 1, Lost: lost, Request: request}) {
+		if w.proposeDown(id, &queue.Down{Node: w.env.Node, First: w.id, Last: w.id + 1, Lost: lost, Request: request}) {
 			open++
 		}
 	}
 	done()
 	w.flush()
+}
+
+// proposeDown ends the session in a group. If it has nothing to give back there, the answer waits only for the sync of its earlier commands:
+// a client that connects for each message would otherwise wait for the disk twice.
+func (w *writer) proposeDown(group uint64, down *queue.Down) bool {
+	if down.Lost || !w.env.appliesEarly() || w.consumesFrom(group) {
+		return w.propose(group, down)
+	}
+	b := w.backend(group)
+	if b != nil {
+		b.DoLeniently((*queue.DownEarly)(down), dispatch.Lenience{Early: true})
+	}
+	return b != nil
+}
+
+// consumesFrom reports whether the session has a consumer in a group, or holds one of its messages.
+func (w *writer) consumesFrom(group uint64) bool {
+	for _, c := range w.consumers {
+		if c.group == group {
+			return true
+		}
+	}
+	return false
 }
 
 // visited returns the groups that may know the session.

@@ -184,9 +184,11 @@ func (w *writer) idle(timer *time.Timer) {
 	}
 }
 
-// hasten has the acks so far synced at once, because the client's next request may depend on them.
+// hasten has the acks so far synced at once, because the client's next request may depend on them. No command follows the teardown.
 func (w *writer) hasten() {
-	w.door.Hasten()
+	if !w.torn {
+		w.door.Hasten()
+	}
 	w.lazyAcks = false
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -10,12 +9,9 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
-	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/store"
-	"github.com/warrenmq/warren/store/metadb"
 )
 
 // timed is a broker with a data directory whose clock is moved by hand, over its lives.
@@ -50,26 +46,9 @@ func (b *timed) must(err error) {
 
 func (b *timed) start() {
 	b.t.Helper()
-	fatal := func(err error) { b.t.Error(err) }
-	opened, err := store.Open(b.dir, store.Options{Fatal: fatal})
-	b.must(err)
-	b.store = opened
-	metadata, err := metadb.Open(context.Background(), opened)
-	b.must(err)
-	first, err := opened.BeginLife(broker.SessionsOf(b.now.Load()), lifeSessions)
-	b.must(err)
-	host := raftlog.NewHost(raftlog.Options{Node: 1, Store: opened, Clock: b.now.Load, Fatal: fatal, Logger: zerolog.Nop()})
-	b.broker, err = broker.Start(context.Background(), broker.Config{
-		Listen: "127.0.0.1:0", Log: host, Meta: metadata, Clock: b.now.Load, Fatal: fatal, FirstSession: first, SystemClock: b.systemTime, Groups: b.groups,
+	b.broker, b.store, b.stop = startWithStore(b.t, b.dir, nil, broker.Config{
+		Listen: "127.0.0.1:0", Clock: b.now.Load, SystemClock: b.systemTime, Groups: b.groups,
 	})
-	b.must(err)
-	b.stop = func() {
-		for _, end := range []func() error{b.broker.Close, host.Close, opened.Close} {
-			if err := end(); err != nil {
-				b.t.Error(err)
-			}
-		}
-	}
 	conn, err := amqp.Dial("amqp://guest:guest@" + b.broker.Listeners()[0].Addr.String())
 	b.must(err)
 	b.t.Cleanup(func() { conn.Close() })

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -16,12 +15,9 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
-	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/store"
-	"github.com/warrenmq/warren/store/metadb"
 )
 
 // confirms is how many messages TestConfirmsAndTheDisk publishes in a row; `make bench-disk` asks for more.
@@ -39,28 +35,8 @@ type durableBroker struct {
 
 func startDurable(t *testing.T, dir string) *durableBroker {
 	t.Helper()
-	fatal := func(err error) { t.Error(err) }
-	opened, err := store.Open(dir, store.Options{Fatal: fatal})
-	if err != nil {
-		t.Fatal(err)
-	}
-	metadata, err := metadb.Open(t.Context(), opened)
-	if err != nil {
-		t.Fatal(err)
-	}
-	clock := func() int64 { return time.Now().UnixMilli() }
-	host := raftlog.NewHost(raftlog.Options{Node: 1, Store: opened, Clock: clock, Fatal: fatal, Logger: zerolog.Nop()})
-	b, err := broker.Start(context.Background(), broker.Config{Listen: "127.0.0.1:0", Log: host, Meta: metadata, Clock: clock, Fatal: fatal})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		for _, end := range []func() error{b.Close, host.Close, opened.Close} {
-			if err := end(); err != nil {
-				t.Error(err)
-			}
-		}
-	})
+	b, opened, stop := startWithStore(t, dir, nil, broker.Config{Listen: "127.0.0.1:0", Clock: nowMs})
+	t.Cleanup(stop)
 	return &durableBroker{t: t, store: opened, addr: b.Listeners()[0].Addr.String()}
 }
 

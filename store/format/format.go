@@ -30,7 +30,7 @@ const (
 	//   - encrypted vhosts, whose queues do not expire while they are closed
 	//   - exchanges that are kept although they are not durable
 	//   - consumers for which their session acknowledges, from the start or later
-	//   - acknowledgements and transient messages that are applied before they are on the disk
+	//   - acknowledgements, transient messages and ends of connections that are applied before they are on the disk
 	//   - bindings that store their position in a consistent hash
 	//   - stored patterns in the full syntax of PCRE
 	//   - groups that know which metadata they are configured from
