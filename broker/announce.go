@@ -98,7 +98,16 @@ func (b *Broker) announcingDrain(drain func(context.Context, bool) error) func(c
 	}
 }
 
-// tell publishes an event about this node.
+// TellMember announces that another node has joined the cluster, or has been forgotten. As in RabbitMQ, each running node does so.
+func (b *Broker) TellMember(node string, joined bool) {
+	name := "node.deleted"
+	if joined {
+		name = "node.added"
+	}
+	b.tell(name, protocol.Table{{Key: "node", Value: node}})
+}
+
+// tell publishes an event about this node, or its cluster.
 func (b *Broker) tell(name string, fields protocol.Table) {
 	b.announcer.announcer.Load().Tell(name, "", func() protocol.Table { return fields })
 }

@@ -21,13 +21,16 @@ func (c *trio) addWithoutEtcd(flags ...string) {
 	c.flags = nil
 }
 
-// TestForgettingThroughAFrontend removes the member of etcd too: it would keep the node's replacement out.
+// TestForgettingThroughAFrontend removes the member of etcd too: it would keep the node's replacement out. Each step is announced.
 func TestForgettingThroughAFrontend(t *testing.T) {
 	c := startTrio(t)
 	c.keep(0, "q")
+	announced := c.at(t, 0).nodeEvents()
 	c.addWithoutEtcd("--role", "frontend")
+	announced("node.added", "n4", 3)
 	c.nodes[2].stop()
 	c.must(3, "forget_cluster_node n3")
+	announced("node.deleted", "n3", 3)
 	for _, i := range []int{0, 3} {
 		c.expect(i, "forget_cluster_node n3", 69, "there is no node n3")
 	}
@@ -36,6 +39,23 @@ func TestForgettingThroughAFrontend(t *testing.T) {
 	c.begin(2)
 	c.nodes[2].ready()
 	c.has(2, "q")
+	announced("node.added", "n3", 3)
+}
+
+// nodeEvents subscribes to the events of membership. The function that it returns expects the next ones: one from each other node that runs.
+func (g *guest) nodeEvents() func(key, node string, times int) {
+	q, err := g.QueueDeclare("", false, false, true, false, nil)
+	g.must(err)
+	g.must(g.QueueBind(q.Name, "node.*", "amq.rabbitmq.event", false, nil))
+	events := g.reads(q.Name, 0)
+	return func(key, node string, times int) {
+		g.t.Helper()
+		for range times {
+			if d := g.next(events); d.RoutingKey != key || d.Headers["node"] != node {
+				g.t.Fatalf("%s of %v, want %s of %s", d.RoutingKey, d.Headers["node"], key, node)
+			}
+		}
+	}
 }
 
 // TestTheOnlyMemberOfEtcdIsNotReset: the queues of the other nodes are named nowhere else.

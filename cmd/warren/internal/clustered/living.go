@@ -31,7 +31,22 @@ func (l *liveness) serve(b *broker.Broker) {
 
 // seen receives a view from etcd.
 func (l *liveness) seen(v *membership.View) {
-	l.change(true, func() { l.view = v })
+	l.change(true, func() {
+		if l.broker != nil && l.view != nil {
+			l.tellMembers(l.view, v, false)
+			l.tellMembers(v, l.view, true)
+		}
+		l.view = v
+	})
+}
+
+// tellMembers has the broker announce the other nodes that are only in the first view.
+func (l *liveness) tellMembers(in, notIn *membership.View, joined bool) {
+	for id, node := range in.Nodes {
+		if _, both := notIn.Nodes[id]; !both && id != l.self {
+			l.broker.TellMember(node.Name, joined)
+		}
+	}
 }
 
 // reached records that a lane to a node has opened or closed.
