@@ -82,6 +82,8 @@ var loads = slices.Concat([]load{
 	{name: "100,000 a second, transient", flags: "-s 16 -a -r 100000"},
 	{name: "100 queues, 200 connections", flags: "-s 128 -A 10 -x 100 -y 100 -qpt 100" + single},
 	{name: "connections made and dropped", measure: (*turn).churn},
+	{name: "a connection for each message", measure: (*turn).connectForEach},
+	{name: "queues declared, bound and deleted", measure: (*turn).declareAndDelete},
 }, growth(), []load{
 	// These come late, because brokers that are not restarted keep much of the memory.
 	{name: "1,000 connections, 10,000 a second, transient", flags: "-s 16 -a -x 500 -y 500 -r 20 -prsd 0.05 --warmup 1"},

@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -168,22 +167,6 @@ func drain(fill string) func(*turn) (figures, error) {
 		f.Delivery50, f.Delivery99 = 0, 0 // they are the age of the backlog
 		return f, err
 	}
-}
-
-// churn makes four clients connect and disconnect repeatedly.
-func (t *turn) churn() (figures, error) {
-	stop, began := watch(t.peer.pids, os.Getpid()), time.Now()
-	var visits atomic.Int64
-	err := together(4, func(int) (err error) {
-		for err == nil && time.Since(began) < t.lasts {
-			err = visit(t.peer.uri)
-			visits.Add(1)
-		}
-		return err
-	})
-	f := stop().cost(began, time.Since(began).Seconds(), float64(visits.Load()))
-	f.Written = 0 // there are no bodies to compare it with
-	return f, err
 }
 
 // together runs do count times concurrently, and returns the first error.
