@@ -101,6 +101,7 @@ func (r *reader) connectionClose() error {
 	r.setCloseDeadline(returnTime + closePatience)
 	late := time.AfterFunc(returnTime, func() { r.writer.box.order((*writer).closeOk) })
 	defer late.Stop()
+	r.door.Hasten() // close-ok also follows the sync of early messages
 	r.orderAfterPublishes(func(w *writer) { w.teardown(w.closeOk) })
 	r.postOrders()
 	r.discardInput()

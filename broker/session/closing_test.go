@@ -389,42 +389,44 @@ func TestASlowConsumerWithoutAcksLosesNothingToADrain(t *testing.T) {
 	}
 }
 
-// TestWhichClosesGoAheadOfTheDisk: only those that give nothing back, and do not follow acks that are still to be synced.
-func TestWhichClosesGoAheadOfTheDisk(t *testing.T) {
+// TestWhichClosesNeedNoSync: only those that give nothing back, and follow no acks or messages that are still to be synced.
+func TestWhichClosesNeedNoSync(t *testing.T) {
 	get := func(p *piped) {
 		p.send(1, &protocol.BasicGet{Queue: "q"})
 		want[*protocol.BasicGetOk](p)
 		p.frame() // the header
 	}
-	getAndAck := func(times uint64) func(*node, *piped) {
-		return func(_ *node, p *piped) {
-			for tag := range times {
-				get(p)
-				p.send(1, &protocol.BasicAck{DeliveryTag: tag + 1})
-			}
+	getAndAck := func(p *piped, times uint64) {
+		for tag := range times {
+			get(p)
+			p.send(1, &protocol.BasicAck{DeliveryTag: tag + 1})
 		}
 	}
 	for name, c := range map[string]struct {
 		before func(*node, *piped)
-		early  bool
+		syncs  bool
 	}{
-		"a publisher":           {func(*node, *piped) {}, true},
-		"all is acknowledged":   {func(n *node, p *piped) { getAndAck(1)(n, p); p.send(1, &protocol.BasicQos{}); p.frame() }, true},
-		"acknowledged early":    {getAndAck(earlyFrom + 5), false},
-		"it holds a message":    {func(_ *node, p *piped) { get(p) }, false},
-		"it has a consumer":     {func(_ *node, p *piped) { p.fill("e", 0); p.send(1, &protocol.BasicConsume{Queue: "e", NoWait: true}) }, false},
-		"a cluster":             {func(n *node, _ *piped) { n.env.Replicated = true }, false},
-		"an upgrade is pending": {func(n *node, _ *piped) { n.env.Old = func() bool { return true } }, false},
+		"its messages are synced": {func(*node, *piped) {}, false},
+		"its acks are synced":     {func(_ *node, p *piped) { getAndAck(p, 1); p.send(1, &protocol.BasicQos{}); p.frame() }, false},
+		"an early message":        {func(_ *node, p *piped) { p.write(publishesTo("q", 1, 1, 0)) }, true},
+		"early acks":              {func(_ *node, p *piped) { getAndAck(p, earlyFrom+5) }, true},
+		"it holds a message":      {func(_ *node, p *piped) { get(p) }, true},
+		"it has a consumer":       {func(_ *node, p *piped) { p.fill("e", 0); p.send(1, &protocol.BasicConsume{Queue: "e", NoWait: true}) }, true},
+		"a cluster":               {func(n *node, _ *piped) { n.env.Replicated = true }, true},
+		"an upgrade pending":      {func(n *node, _ *piped) { n.env.Old = func() bool { return true } }, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newSilentNode(t)
 			p := n.pipe(0)
 			p.fill("q", 2*earlyFrom)
+			p.write(persistentTo("q"))
+			synctest.Wait()
 			c.before(n, p)
 			synctest.Wait()
+			synced := n.synced.Load()
 			p.send(0, &protocol.ConnectionClose{})
-			if want[*protocol.ConnectionCloseOk](p); n.early.Load() != c.early {
-				t.Errorf("%s: early is %v", name, !c.early)
+			if want[*protocol.ConnectionCloseOk](p); (n.synced.Load() > synced) != c.syncs {
+				t.Errorf("%s: %d batches wait for the disk", name, n.synced.Load()-synced)
 			}
 		})
 	}
