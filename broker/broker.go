@@ -269,7 +269,8 @@ func (b *Broker) startGroups() error {
 	env := &session.Env{
 		Settings: c.Session, Node: c.Node, Editor: b.editor, Groups: &b.groups, Inboxes: inboxes, Registry: b.registry, Alarms: &b.alarms, Budgets: &b.budgets, Replies: session.NewReplies(c.Node),
 		Logger: c.area("connection"), Channels: c.area("channel"), Logins: c.area("user"), Numbers: numbers, Authority: authority, Nack: c.Nack,
-		Keys: b.keys, Tracer: c.Tracer, MayRoute: c.mayRoute(), Abandoned: c.abandoned, Unread: listen.Unread, Heard: listen.Heard,
+		Keys: b.keys, Tracer: c.Tracer, MayRoute: c.mayRoute(), Abandoned: c.abandoned,
+		Unread: listen.Unread, Heard: listen.Heard, QuickAck: listen.QuickAck,
 		Replicated: c.Cluster != nil, Old: c.old,
 	}
 	env.GlobalQoS = !b.editor.Forbidden["global_qos"]

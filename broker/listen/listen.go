@@ -182,6 +182,7 @@ func (l *Listener) prepare(ctx context.Context, conn net.Conn) (net.Conn, error)
 			return nil, fmt.Errorf("TLS handshake: %w", explainCertificate(err))
 		}
 		ready = l.spec.TLS.vouch(secure)
+		QuickAck(conn) // the client's last message of TLS 1.3 has no answer, and Nagle's algorithm holds its first request until then
 	}
 	return ready, conn.SetDeadline(time.Time{})
 }

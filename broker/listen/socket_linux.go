@@ -26,6 +26,11 @@ func Unread(conn net.Conn) (bytes int) {
 	return bytes
 }
 
+// QuickAck has TCP acknowledge what has arrived on a connection now, and further input without delay, until this end answers again.
+func QuickAck(conn net.Conn) {
+	withSocket(conn, func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1) }) // it only saves time
+}
+
 // withSocket calls do with a connection's socket, if it has an open one. Wrappers are unwrapped through their NetConn method.
 func withSocket(conn net.Conn, do func(fd uintptr)) {
 	switch c := conn.(type) {

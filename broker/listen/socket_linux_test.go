@@ -6,6 +6,9 @@ import (
 	"net"
 	"path/filepath"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // TestASocketShowsWhatIsNotReadYet, bytes and their end, also behind TLS and a proxy.
@@ -33,5 +36,41 @@ func TestASocketShowsWhatIsNotReadYet(t *testing.T) {
 	}
 	if err := client.Close(); err != nil || !HungUp(conn) {
 		t.Errorf("a client that has left is there: %v", err)
+	}
+}
+
+// delaysAcks reports whether TCP waits for an answer to send its acknowledgement with.
+func delaysAcks(t *testing.T, conn net.Conn) bool {
+	t.Helper()
+	quick, err := 0, error(net.ErrClosed)
+	if withSocket(conn, func(fd uintptr) { quick, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK) }); err != nil {
+		t.Fatal(err)
+	}
+	return quick == 0
+}
+
+// TestQuickAckEndsTheDelay, also behind TLS and a proxy.
+func TestQuickAckEndsTheDelay(t *testing.T) {
+	socket, _ := directPair(t)
+	withSocket(socket, func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0) })
+	if !delaysAcks(t, socket) {
+		t.Fatal("the socket does not delay")
+	}
+	if QuickAck(&vouched{Conn: tls.Server(&handshakeConn{Conn: &proxied{Conn: socket}}, nil)}); delaysAcks(t, socket) {
+		t.Error("it still delays")
+	}
+}
+
+// TestATLSHandshakeEndsWithAQuickAck: its last message has no answer.
+func TestATLSHandshakeEndsWithAQuickAck(t *testing.T) {
+	a := newAuthority(t)
+	l, err := Open(t.Context(), Spec{Address: "127.0.0.1:0", PrepareTimeout: time.Minute, TLS: certificates(t, Identity{Pair: a.pair("one", "one.test", 2)})})
+	a.must(err)
+	defer l.Close()
+	socket, peer := directPair(t)
+	go func() { _ = tls.Client(peer, a.client("one.test")).HandshakeContext(t.Context()) }() // Prepare fails with it
+	ready, err := l.Prepare(t.Context(), socket)
+	if a.must(err); delaysAcks(t, ready) {
+		t.Error("the socket delays")
 	}
 }

@@ -10,5 +10,8 @@ func HungUp(net.Conn) bool { return false }
 // Unread always returns 0: this system cannot report unread bytes.
 func Unread(net.Conn) int { return 0 }
 
+// QuickAck does nothing: this system decides alone when TCP acknowledges.
+func QuickAck(net.Conn) {}
+
 // Direct returns the connection as it is.
 func Direct(conn net.Conn) net.Conn { return conn }

@@ -249,6 +249,9 @@ func negotiate(name string, client, offered, lowest uint32) *protocol.Error {
 
 // open handles connection.open and enters the vhost.
 func (r *reader) open() error {
+	if len(r.in.bytes()) == 0 { // connection.tune-ok has no answer
+		r.acknowledgeInput()
+	}
 	wish, err := r.expect[*protocol.ConnectionOpen]("opening")
 	if err != nil {
 		return err
@@ -272,6 +275,7 @@ func (r *reader) open() error {
 	r.expireLogin()
 	r.tellOpened()
 	r.write(&protocol.ConnectionOpenOk{})
+	r.quickAcks.answered = true
 	heartbeat := r.heartbeat
 	r.writer.box.order(func(w *writer) {
 		w.heartbeat, w.wrote = heartbeat, time.Now()
@@ -318,6 +322,7 @@ func (r *reader) controlFrame(f protocol.Frame) error {
 	switch f.Type {
 	case protocol.FrameHeartbeat:
 		r.publisher.Rest()
+		r.quickAcks.answered = true
 		return nil
 	case protocol.FrameMethod:
 	default:

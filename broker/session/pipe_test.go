@@ -19,8 +19,8 @@ type piped struct {
 	settled map[uint64]bool // messages of channel 1 that were answered for
 }
 
-// pipe opens a connection with a heartbeat, in seconds, of a client that says so of itself.
-func (n *node) pipe(heartbeat uint16, client ...protocol.Field) *piped {
+// tuning begins a connection, up to connection.tune.
+func (n *node) tuning(client ...protocol.Field) *piped {
 	n.t.Helper()
 	conn, server := net.Pipe()
 	go New(n.env, server).Serve()
@@ -30,6 +30,13 @@ func (n *node) pipe(heartbeat uint16, client ...protocol.Field) *piped {
 	want[*protocol.ConnectionStart](p)
 	p.send(0, &protocol.ConnectionStartOk{ClientProperties: protocol.Table(client).Raw(), Mechanism: "PLAIN", Response: "\x00guest\x00guest", Locale: "en_US"})
 	want[*protocol.ConnectionTune](p)
+	return p
+}
+
+// pipe opens a connection with a heartbeat, in seconds, of a client that says so of itself.
+func (n *node) pipe(heartbeat uint16, client ...protocol.Field) *piped {
+	n.t.Helper()
+	p := n.tuning(client...)
 	p.send(0, &protocol.ConnectionTuneOk{ChannelMax: 2047, FrameMax: 131072, Heartbeat: heartbeat}, &protocol.ConnectionOpen{VirtualHost: "/"})
 	want[*protocol.ConnectionOpenOk](p)
 	p.send(1, &protocol.ChannelOpen{})

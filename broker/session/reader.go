@@ -30,6 +30,7 @@ type reader struct {
 	requeued      bool     // since the last publish
 	relayed       bool     // a message has gone to a deduplicating exchange since the last basic.get
 	seenWrite     seenWrite
+	quickAcks     quickAcks
 	partial       []*channel
 	counted       []*channel  // channels that published in this burst
 	sizes         stats.Sizes // of the messages published in this burst
@@ -68,6 +69,7 @@ var errOver = errors.New("session: over")
 
 func (r *reader) init(s *Session) {
 	r.Session, r.rates.of = s, &noRates
+	r.quickAcks.left = quickAcksFirst
 	r.in.pool = &s.env.Budgets.Buffers
 	r.channels, r.closed, r.settled = map[uint16]*channel{}, map[uint16]*closedChannel{}, true
 	r.door = dispatch.NewDoor(s.publisherKey(), s.env.Groups)
@@ -196,6 +198,7 @@ func (r *reader) postOrders() {
 func (r *reader) order(do func(*writer)) {
 	r.closeAcks()
 	r.orders = append(r.orders, order{do: do})
+	r.quickAcks.answered = true
 }
 
 // orderPassable is order for work that neither depends on later acks nor changes their meaning: see settleIfBlocked.
@@ -217,6 +220,7 @@ func (r *reader) closeAcks() {
 // readMore reads more bytes. A deadline that was only moved to wake the reader is not an error. Only time spent reading counts as client
 // silence, regardless of what the client is waiting for.
 func (r *reader) readMore() error {
+	r.acknowledgeInput()
 	for {
 		for (r.bufferedBytes > bufferedMax || r.rested && r.bufferedBytes > throttledBufferMax) && !r.closing.Load() { // a buffered frame may close the connection
 			if !r.waitBuffered() {
@@ -242,6 +246,7 @@ func (r *reader) readMore() error {
 		}
 		if err == nil {
 			r.silence = 0
+			r.quickAcks.noteInput(began)
 			return nil
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -322,6 +327,7 @@ func (r *reader) afterFailure(c *channel, f protocol.Frame) {
 		r.dropChannel(c)
 		r.order(func(w *writer) { w.freeChannel(c) })
 		r.confineOrder(c)
+		r.quickAcks.answered = false
 	case protocol.ChannelCloseID:
 		r.channelClose(c)
 	}

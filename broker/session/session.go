@@ -82,6 +82,8 @@ type Env struct {
 	Unread func(net.Conn) int
 	// Heard returns when bytes last arrived below a connection's TLS, or the zero time. Nil: unknown.
 	Heard func(net.Conn) time.Time
+	// QuickAck has TCP acknowledge a connection's input at once: see nagle.go. Nil: it cannot.
+	QuickAck func(net.Conn)
 }
 
 // appliesEarly reports whether groups can apply commands before they are on the disk.

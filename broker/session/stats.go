@@ -207,6 +207,7 @@ func (r *reader) flushCounts() {
 		c.tally.Add(&c.counts)
 		r.totals.Add(&c.counts)
 		if c.confirm {
+			r.quickAcks.answered = true
 			r.env.Registry.Board.Flow.WantConfirm.Add(c.counts[stats.Publish])
 			c.tally.numbered.Store(c.next - c.base - 1)
 		}
