@@ -84,6 +84,7 @@ var loads = slices.Concat([]load{
 	{name: "connections made and dropped", measure: (*turn).churn},
 	{name: "a connection for each message", measure: (*turn).connectForEach},
 	{name: "queues declared, bound and deleted", measure: (*turn).declareAndDelete},
+	{name: "one in flight, transient, with Nagle's algorithm", measure: (*turn).pollWithNagle},
 }, growth(), []load{
 	// These come late, because brokers that are not restarted keep much of the memory.
 	{name: "1,000 connections, 10,000 a second, transient", flags: "-s 16 -a -x 500 -y 500 -r 20 -prsd 0.05 --warmup 1"},

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"net"
 	"os"
 	"sync/atomic"
 	"time"
@@ -70,5 +71,39 @@ func (t *turn) declareAndDelete() (figures, error) {
 		}
 		_, err := ch.QueueDelete(t.name+"-1", false, false, false)
 		return err
+	})
+}
+
+// pollWithNagle makes a client publish a message, get it and acknowledge it. Its socket has Nagle's algorithm, as amqplib's has by default.
+func (t *turn) pollWithNagle() (figures, error) {
+	conn, err := amqp.DialConfig(t.peer.uri, amqp.Config{Dial: func(network, address string) (net.Conn, error) {
+		socket, err := amqp.DefaultDial(answerTime)(network, address)
+		if err != nil {
+			return nil, err
+		}
+		return socket, socket.(*net.TCPConn).SetNoDelay(false)
+	}})
+	if err != nil {
+		return figures{}, err
+	}
+	defer link{conn: conn}.end()
+	ch, err := conn.Channel()
+	if err != nil {
+		return figures{}, err
+	}
+	q, err := ch.QueueDeclare("", false, false, true, false, nil)
+	if err != nil {
+		return figures{}, err
+	}
+	return t.repeat(1, func() (err error) {
+		var d amqp.Delivery
+		err = ch.Publish("", q.Name, false, false, amqp.Publishing{})
+		for got := false; !got && err == nil; {
+			d, got, err = ch.Get(q.Name, false)
+		}
+		if err != nil {
+			return err
+		}
+		return d.Ack(false)
 	})
 }
