@@ -20,7 +20,7 @@ func by(repeats time.Duration, signals ...os.Signal) (ctx context.Context, stop 
 	ctx, release := signal.NotifyContext(context.Background(), signals...)
 	forget := context.AfterFunc(ctx, func() { time.AfterFunc(repeats, release) })
 	return ctx, func() {
-		if forget() {
+		if ctx.Err() == nil && forget() { // forget alone also succeeds just after the context has ended
 			release()
 		}
 	}

@@ -1,6 +1,7 @@
 package interrupt
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,6 +19,9 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	ctx, stop := by(repeats, syscall.SIGTERM)
+	for range 20_000 { // ending these takes long, so stop is called while the context still tells its dependants
+		context.AfterFunc(ctx, func() {})
+	}
 	_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
 	<-ctx.Done()
 	stop()
