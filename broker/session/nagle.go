@@ -21,24 +21,28 @@ type quickAcks struct {
 	left     int32
 	answered bool   // the input since the last read gets an answer, or needs no haste
 	omitted  bool   // none was left for it
-	writes   uint64 // to the socket, before the last one. The kernel delays again only after a further write
+	writes   uint64 // to the socket, when the last one was due. The kernel delays again only after a further write
 }
 
 // acknowledgeInput is called before the reader waits for more input.
 func (r *reader) acknowledgeInput() {
 	q := &r.quickAcks
 	writing, writes := r.conn.writing.Load(), r.conn.writes.Load()
-	delayed := !q.answered && (writing || writes != q.writes) && r.env.QuickAck != nil
-	q.answered, q.omitted = false, delayed && q.left == 0
-	if delayed && q.left > 0 {
-		q.left, q.writes = q.left-1, writes
+	due := !q.answered && (writing || writes != q.writes) && r.env.QuickAck != nil
+	if q.answered, q.omitted = false, due && q.left == 0; !due {
+		return
+	}
+	if q.writes = writes; q.left > 0 {
+		q.left--
 		r.env.QuickAck(r.conn.Conn)
 	}
 }
 
-// noteInput is called when a read that began at that time has returned input.
-func (q *quickAcks) noteInput(began time.Time) {
-	if !q.omitted {
+// notePause is called when input has ended a read that began at that time. If something was written meanwhile, it carried the
+// acknowledgement, and the client has waited for something else.
+func (r *reader) notePause(began time.Time) {
+	q := &r.quickAcks
+	if !q.omitted || r.conn.writes.Load() != q.writes {
 		return
 	}
 	if pause := time.Since(began); delayedAckLeast <= pause && pause <= delayedAckMost {

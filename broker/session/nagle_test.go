@@ -83,30 +83,39 @@ func TestTuneOkIsAcknowledgedAtOnce(t *testing.T) {
 // TestQuickAcksGoOnOnlyForAClientThatWaits: other clients pay for few, and one that is sent nothing for one.
 func TestQuickAcksGoOnOnlyForAClientThatWaits(t *testing.T) {
 	const rounds = 3 * quickAcksFirst
+	request := func(p *piped) {
+		p.send(1, &protocol.BasicQos{})
+		want[*protocol.BasicQosOk](p)
+	}
+	delivery := func(p *piped) {
+		want[*protocol.BasicDeliver](p)
+		p.frame() // the header
+	}
 	for name, c := range map[string]struct {
-		pause    time.Duration // after each message
-		requests bool
-		want     int
+		queue string        // that it publishes to; it consumes from "read"
+		pause time.Duration // after each message
+		then  func(*piped)
+		want  int
 	}{
-		"it never waits":     {0, true, quickAcksFirst},
-		"it has long pauses": {time.Second, true, quickAcksFirst},
-		"it waits":           {40 * time.Millisecond, true, rounds - 1},
-		"it only publishes":  {40 * time.Millisecond, false, 1},
+		"it never waits":          {"q", 0, request, quickAcksFirst},
+		"it has long pauses":      {"q", time.Second, request, quickAcksFirst},
+		"it waits for TCP":        {"q", 40 * time.Millisecond, request, rounds - 1},
+		"it waits for a delivery": {"read", 40 * time.Millisecond, delivery, quickAcksFirst},
+		"it only publishes":       {"q", 40 * time.Millisecond, func(*piped) {}, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newSilentNode(t)
 			acks := n.countQuickAcks()
 			p := n.pipe(0)
 			p.fill("q", 0)
+			p.fill("read", 0)
+			p.send(1, &protocol.BasicConsume{Queue: "read", NoAck: true})
+			want[*protocol.BasicConsumeOk](p)
 			for range rounds {
-				p.write(persistentTo("q"))
 				synctest.Wait()
+				p.write(persistentTo(c.queue))
 				synctest.Sleep(c.pause)
-				if c.requests {
-					p.send(1, &protocol.BasicQos{})
-					want[*protocol.BasicQosOk](p)
-					synctest.Wait()
-				}
+				c.then(p)
 			}
 			if got := acks(); got != c.want {
 				t.Errorf("%s: %d, want %d", name, got, c.want)

@@ -246,7 +246,7 @@ func (r *reader) readMore() error {
 		}
 		if err == nil {
 			r.silence = 0
-			r.quickAcks.noteInput(began)
+			r.notePause(began)
 			return nil
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
