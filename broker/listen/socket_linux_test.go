@@ -42,7 +42,7 @@ func TestASocketShowsWhatIsNotReadYet(t *testing.T) {
 // delaysAcks reports whether TCP waits for an answer to send its acknowledgement with.
 func delaysAcks(t *testing.T, conn net.Conn) bool {
 	t.Helper()
-	quick, err := 0, error(net.ErrClosed)
+	quick, err := 0, net.ErrClosed
 	if withSocket(conn, func(fd uintptr) { quick, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK) }); err != nil {
 		t.Fatal(err)
 	}
