@@ -130,7 +130,7 @@ func (b *Batch) Publish(channel uint16, number uint64, targets []ID, m *message.
 }
 
 func (b *Batch) publish(mode byte, channel uint16, number uint64, targets []ID, m *message.Message) {
-	if !b.open.takes(mode, channel, number, targets) {
+	if !b.open.takes(mode, channel, number, targets) || !b.open.hasPriorityOf(m) {
 		b.close()
 		b.begin(mode, channel, number, targets)
 	}
@@ -185,6 +185,12 @@ func (o *openPublish) takes(mode byte, channel uint16, number uint64, targets []
 	return len(targets) == 0 || &targets[0] == &o.targets[0] || slices.Equal(targets, o.targets)
 }
 
+// hasPriorityOf reports whether m has the priority of the command's messages. Queues deliver at the end of each command, so within one a
+// higher priority would overtake messages for which a consumer had room.
+func (o *openPublish) hasPriorityOf(m *message.Message) bool {
+	return o.priority == m.Priority && (o.flags^m.Flags)&message.FlagHighest == 0
+}
+
 // perRecordFlags are the flags of records that the machine must process one by one.
 const perRecordFlags = message.FlagDelay | message.FlagCounts | message.FlagDedup | message.FlagProducer | message.FlagFilter |
 	message.FlagLetter
@@ -203,8 +209,7 @@ func (o *openPublish) trackStride(stride uint32, m *message.Message) {
 		}
 		return
 	}
-	if o.stride != stride || o.flags != m.Flags || o.priority != m.Priority || o.expiration != m.Expiration ||
-		o.size != len(m.Body) || o.properties != len(m.Props) {
+	if o.stride != stride || o.flags != m.Flags || o.expiration != m.Expiration || o.size != len(m.Body) || o.properties != len(m.Props) {
 		o.stride = 0
 	}
 }

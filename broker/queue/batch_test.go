@@ -26,7 +26,7 @@ func commandsIn(t *testing.T, data []byte) (ops []Op, counts, strides []uint32) 
 	return ops, counts, strides
 }
 
-// TestNeighboursShareACommand: for as long as channel, targets and numbers go on. If all are alike, the command says so.
+// TestNeighboursShareACommand: for as long as channel, targets, priority and numbers go on. If all are alike, the command says so.
 func TestNeighboursShareACommand(t *testing.T) {
 	type call struct {
 		channel uint16
@@ -49,8 +49,12 @@ func TestNeighboursShareACommand(t *testing.T) {
 		"without confirms":    {[]call{{1, 0, one, nil}, {1, 0, one, nil}, {1, 1, one, nil}}, []uint32{2, 1}, []bool{true, true}},
 		"bodies differ":       {[]call{{1, 1, one, nil}, {1, 2, one, longer}}, []uint32{2}, []bool{false}},
 		"the first has extra": {[]call{{1, 1, one, func(m *message.Message) { m.Flags |= message.FlagCounts }}, {1, 2, one, nil}}, []uint32{2}, []bool{false}},
-		"priorities differ":   {[]call{{1, 1, one, nil}, {1, 2, one, func(m *message.Message) { m.Priority = 1 }}}, []uint32{2}, []bool{false}},
-		"flags differ":        {[]call{{1, 1, one, nil}, {1, 2, one, func(m *message.Message) { m.Flags |= message.FlagPersistent }}}, []uint32{2}, []bool{false}},
+		"priorities differ":   {[]call{{1, 1, one, nil}, {1, 2, one, func(m *message.Message) { m.Priority = 1 }}}, []uint32{1, 1}, []bool{true, true}},
+		"none and the highest": {[]call{
+			{1, 1, one, func(m *message.Message) { m.Priority = message.NoPriority }},
+			{1, 2, one, func(m *message.Message) { m.Priority, m.Flags = message.NoPriority, message.FlagHighest }},
+		}, []uint32{1, 1}, []bool{true, true}},
+		"flags differ": {[]call{{1, 1, one, nil}, {1, 2, one, func(m *message.Message) { m.Flags |= message.FlagPersistent }}}, []uint32{2}, []bool{false}},
 		"shares of one length differ": {[]call{{1, 1, one, nil}, {1, 2, one, func(m *message.Message) {
 			m.Props, m.RoutingKey = append(m.Props, 0), m.RoutingKey[1:]
 		}}}, []uint32{2}, []bool{false}},

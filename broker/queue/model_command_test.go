@@ -144,10 +144,9 @@ func (m *model) confirm(b *burst, i int, refused bool) {
 	}
 }
 
-// publish puts messages into all their queues. Where one of these may turn a publish away, the next message finds what the
-// one before left; else they come all at once.
+// publish puts messages into all their queues, one by one: clients cannot choose where a burst ends, so it must not matter to them. A
+// queue that takes none still expires what is overdue at the end of each command.
 func (m *model) publish(b *burst) {
-	careful := slices.ContainsFunc(b.targets, m.mayTurnAway)
 	for i := range b.messages {
 		msg := &b.messages[i]
 		m.arrived++
@@ -155,12 +154,18 @@ func (m *model) publish(b *burst) {
 		if !refused {
 			m.chargePublish(b, msg)
 		}
-		unknown := m.hand(b, i, refused, careful)
+		unknown := m.hand(b, i, refused, true)
 		if refused || !unknown {
 			m.confirm(b, i, refused)
 		}
+		if i == len(b.messages)-1 || b.messages[i+1].Priority != msg.Priority {
+			m.settleAll(b.targets)
+		}
 	}
-	for _, id := range b.targets {
+}
+
+func (m *model) settleAll(ids []ID) {
+	for _, id := range ids {
 		if q := m.queues[id]; q != nil {
 			m.settle(q)
 		}
@@ -168,7 +173,7 @@ func (m *model) publish(b *burst) {
 }
 
 // hand gives a message to its queues, and tells whether some of them are not here.
-func (m *model) hand(b *burst, i int, refused, careful bool) (unknown bool) {
+func (m *model) hand(b *burst, i int, refused, singly bool) (unknown bool) {
 	msg := &b.messages[i]
 	for _, id := range b.targets {
 		q := m.queues[id]
@@ -191,7 +196,7 @@ func (m *model) hand(b *burst, i int, refused, careful bool) (unknown bool) {
 			}
 		default:
 			m.takeIn(q, msg)
-			if careful {
+			if singly {
 				m.settle(q)
 			}
 		}

@@ -62,3 +62,40 @@ func TestPrioritiesWithoutAPriorityQueue(t *testing.T) {
 	c.fillPriorities(q, 1, 9, 5)
 	equal(t, "order", c.drain(q), numbered(3))
 }
+
+// Priorities order only the messages that wait. It must not matter how many reach the queue together.
+func TestAWaitingConsumerGetsABurstInTheOrderOfPublishing(t *testing.T) {
+	t.Parallel()
+	priorities := []uint8{1, 2, 2, 5, 3}
+	commit := func(c *client, queue string) {
+		ch := c.channel()
+		ch.must(ch.Tx(), "tx.select")
+		for i, body := range numbered(len(priorities)) {
+			ch.send("", queue, amqp.Publishing{Priority: priorities[i], Body: []byte(body)})
+		}
+		ch.must(ch.TxCommit(), "tx.commit")
+	}
+	deadLetter := func(c *client, queue string) {
+		ch := c.channel()
+		source := ch.queue(amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue})
+		ch.fillPriorities(source, priorities...)
+		ch.nextBodies(ch.consume(source), len(priorities))
+		ch.must(ch.Nack(uint64(len(priorities)), true, false), "basic.nack")
+	}
+	for how, burst := range map[string]func(*client, string){"committed": commit, "dead letters": deadLetter} {
+		c := connect(t)
+		for kind, q := range map[string]string{"classic": c.queue(amqp.Table{"x-max-priority": 5}), "quorum": c.quorumQueue(nil)} {
+			deliveries := c.consume(q)
+			burst(c, q)
+			equal(t, how+", "+kind, c.nextBodies(deliveries, len(priorities)), numbered(len(priorities)))
+		}
+
+		q, worker := c.queue(amqp.Table{"x-max-priority": 5}), c.channel()
+		worker.prefetch(2)
+		deliveries := worker.consume(q)
+		burst(c, q)
+		equal(t, how+", within the prefetch", worker.nextBodies(deliveries, 2), []string{"0", "1"})
+		c.waitReady(q, 3)
+		equal(t, how+", beyond it", c.drain(q), []string{"3", "4", "2"})
+	}
+}
