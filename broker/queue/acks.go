@@ -222,7 +222,7 @@ func (l *Leave) apply(s *Set) {
 // end requeues the consumers' unacked messages and detaches the consumers, all before any of the messages is delivered again. If seen is
 // not nil, it holds each consumer's last delivery that left the session.
 func (s *Set) end(consumers []*consumer, cause Cause, seen map[uint32]uint64) {
-	touched := map[ID]bool{}
+	touched, shared := map[ID]bool{}, heldBySeveralChannels(consumers)
 	for _, c := range consumers {
 		if seen != nil {
 			s.requeueRange(c, 0, seen[c.id], cause)
@@ -243,9 +243,27 @@ func (s *Set) end(consumers []*consumer, cause Cause, seen map[uint32]uint64) {
 			continue
 		}
 		s.electSingle(q)
-		s.limitAfterRequeue(q)
+		if !shared[id] || s.format < format.V3 {
+			s.limitAfterRequeue(q)
+		}
 		s.processQueue(q)
 	}
+}
+
+// heldBySeveralChannels returns the queues whose messages the consumers hold on more than one channel. RabbitMQ requeues channel by channel
+// and delivers in between, so their sum does not count toward a length limit. From format.V3 on, such a queue delivers before it drops any.
+func heldBySeveralChannels(consumers []*consumer) map[ID]bool {
+	first, shared := map[ID]*consumer{}, map[ID]bool{}
+	for _, c := range consumers {
+		switch other := first[c.queue.id]; {
+		case c.unacked.Len() == 0:
+		case other == nil:
+			first[c.queue.id] = c
+		case other.session != c.session || other.channel != c.channel:
+			shared[c.queue.id] = true
+		}
+	}
+	return shared
 }
 
 func (a *Adjust) apply(s *Set) {

@@ -337,8 +337,11 @@ func (m *model) down(d *Down) {
 
 // end empties the hands of consumers, takes them off their queues, and only then brings these to rest.
 func (m *model) end(consumers []*modelConsumer, empty func(*modelConsumer)) {
-	touched := map[ID]bool{}
+	touched, channels := map[ID]bool{}, map[ID][]string{}
 	for _, c := range consumers {
+		if channel := fmt.Sprint(c.key, c.channel); len(c.unacked) > 0 && !slices.Contains(channels[c.q.id], channel) {
+			channels[c.q.id] = append(channels[c.q.id], channel)
+		}
 		empty(c)
 		if c.attached {
 			m.leave(c)
@@ -354,7 +357,9 @@ func (m *model) end(consumers []*modelConsumer, empty func(*modelConsumer)) {
 			continue
 		}
 		m.elect(q)
-		m.tooMany(q)
+		if len(channels[id]) < 2 || m.format < format.V3 {
+			m.tooMany(q)
+		}
 		m.settle(q)
 	}
 }

@@ -24,7 +24,7 @@ type ack struct {
 // alike reports whether a and b have the same effect on their messages.
 func (a *ack) alike(b *ack) bool { return a.method == b.method && a.requeue == b.requeue }
 
-// settling collects consecutive acknowledgements of one consumer into one command.
+// settling collects consecutive acknowledgements of one consumer into one command. Requeues are collected only within one method or commit.
 type settling struct {
 	consumer *consumer
 	from, to uint64
@@ -59,6 +59,9 @@ func (w *writer) acknowledge(a *ack) {
 		return
 	}
 	w.take(o, from, to, a)
+	if a.requeue { // merged with the next, it could exceed a length limit, or be overtaken
+		w.closeSettling()
+	}
 }
 
 func (w *writer) outstanding(o *writerChannel, tag uint64) bool {

@@ -15,9 +15,9 @@ import (
 // connection: 504.
 type corkedConn struct {
 	net.Conn
-	mu     sync.Mutex
-	corked bool
-	held   []byte
+	mu   sync.Mutex
+	due  int // methods that are still to be written before all are sent
+	held []byte
 }
 
 // connectCorked is connect with a socket that can be corked.
@@ -31,10 +31,13 @@ func connectCorked(t *testing.T) (*client, *corkedConn) {
 }
 
 // cork holds the next method back.
-func (c *corkedConn) cork() {
+func (c *corkedConn) cork() { c.corkMany(2) }
+
+// corkMany sends the next count methods at once.
+func (c *corkedConn) corkMany(count int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.corked = true
+	c.due = count
 }
 
 // Write relies on the client, which writes each small frame by itself.
@@ -42,15 +45,14 @@ func (c *corkedConn) Write(frame []byte) (int, error) {
 	const methodFrame = 1
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case !c.corked || frame[0] != methodFrame:
+	if c.due == 0 || frame[0] != methodFrame {
 		return c.Conn.Write(frame)
-	case c.held == nil:
-		c.held = append(c.held, frame...)
+	}
+	c.held = append(c.held, frame...)
+	if c.due--; c.due > 0 {
 		return len(frame), nil
 	}
-	both := append(c.held, frame...)
-	c.corked, c.held = false, nil
-	_, err := c.Conn.Write(both)
+	_, err := c.Conn.Write(c.held)
+	c.held = nil
 	return len(frame), err
 }

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -99,4 +100,66 @@ func TestRejectPublishInATransaction(t *testing.T) {
 	ch.must(ch.Tx(), "tx.select")
 	ch.publish("", q, "m")
 	wantRefusal(t, ch.TxCommit(), amqp.PreconditionFailed, "partial tx completion")
+}
+
+// holdBeyondTheLimit gives six messages of a queue with a limit of two to the workers' channels in turn, and returns a consumer that has room for all.
+func (c *client) holdBeyondTheLimit(workers ...*client) (held []amqp.Delivery, other <-chan amqp.Delivery) {
+	c.t.Helper()
+	q := c.queue(amqp.Table{"x-max-length": 2})
+	var deliveries []<-chan amqp.Delivery
+	for _, w := range workers {
+		w.prefetch(6 / len(workers))
+		deliveries = append(deliveries, w.consume(q))
+	}
+	c.fill(q, numbered(6)...)
+	for i := range 6 {
+		held = append(held, c.next(deliveries[i%len(workers)]))
+	}
+	return held, c.consumeWith(q, "", true, amqp.Table{"x-priority": 1})
+}
+
+// Each is delivered again before the next comes back, so the queue is never too long.
+func TestMaxLengthDropsNoMessageThatIsRequeuedByItself(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	for name, requeue := range map[string]func(amqp.Delivery) error{
+		"nack":   func(d amqp.Delivery) error { return d.Nack(false, true) },
+		"reject": func(d amqp.Delivery) error { return d.Reject(true) },
+	} {
+		worker, socket := connectCorked(t)
+		held, other := c.holdBeyondTheLimit(worker)
+		socket.corkMany(len(held))
+		for _, d := range held {
+			c.must(requeue(d), "basic.%s", name)
+		}
+		equal(t, name, c.nextBodies(other, 6), numbered(6))
+	}
+}
+
+func TestMaxLengthDropsWhatOneChannelRequeuesAtOnce(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	for name, requeue := range map[string]func(*client) error{
+		"basic.nack":       func(w *client) error { return w.Nack(6, true, true) },
+		"connection.close": func(w *client) error { return w.conn.Close() },
+	} {
+		worker := connect(t)
+		_, other := c.holdBeyondTheLimit(worker)
+		c.must(requeue(worker), "%s", name)
+		equal(t, name, c.nextBodies(other, 2), []string{"4", "5"})
+	}
+}
+
+// No channel holds more than the limit.
+func TestMaxLengthDropsNothingWhenAConnectionWithManyChannelsEnds(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	worker, socket := connectCorked(t)
+	var channels []*client
+	for range 6 {
+		channels = append(channels, worker.channel())
+	}
+	_, other := c.holdBeyondTheLimit(channels...)
+	c.must(socket.Close(), "closing the socket")
+	equal(t, "delivered again", slices.Sorted(slices.Values(c.nextBodies(other, 6))), numbered(6))
 }

@@ -21,6 +21,7 @@ const (
 	V2 Version = 2
 	// V3 added:
 	//   - queues that remember what they have refused, and flag whatever comes out of order
+	//   - queues that deliver what several channels give back together before they enforce their length limit
 	//   - streams that keep what their readers hold, whose size limit leaves out the open segment, and whose readers share the scanning
 	//   - unused classic queues that outlive the broker's downtime
 	//   - usage accounting for users
