@@ -235,6 +235,11 @@ func (s *Set) deadline(q *queue, h *message.Head) int64 {
 	return max(s.now+min(ttl, TTLMax), 1)
 }
 
+// NeedsRoom reports whether a message that no consumer has room for may be dropped or refused at once, or push another out.
+func (c *Config) NeedsRoom() bool {
+	return c.Type != Stream && (c.MaxLength != None || c.MaxLengthBytes != None || c.MessageTTLMs == 0)
+}
+
 // refuses reports whether any target is configured in a way that can reject publishes.
 func (s *Set) refuses(p *publish) bool {
 	for i := range len(p.targets) / 8 {

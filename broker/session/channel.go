@@ -22,9 +22,10 @@ type channel struct {
 
 	prefetch       uint16 // for consumers that start from now on
 	globalPrefetch uint16
-	replies        bool   // a consumer waits for direct replies
-	replyName      string // generated address for direct replies; "": none yet
-	replyTag       string // tag of that consumer
+	consumed       queueFilter // queues that it has consumed from with a prefetch
+	replies        bool        // a consumer waits for direct replies
+	replyName      string      // generated address for direct replies; "": none yet
+	replyTag       string      // tag of that consumer
 
 	visit   *redeclaration // the declaration that it is parked for
 	change  func()         // or the change of the topology that it is parked for: see passing.go

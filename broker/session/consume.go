@@ -60,6 +60,9 @@ func (r *reader) basicConsume(c *channel, m *protocol.BasicConsume) {
 	}
 	wish.Arguments = append(protocol.RawTable(nil), m.Arguments...)
 	r.consumed = true
+	if !m.NoAck && prefetch(wish.prefetch, wish.globalPrefetch) > 0 {
+		c.consumed.add(q.ID)
+	}
 	r.park(c)
 	r.orderAfterPublishes(func(w *writer) { w.consume(c, &wish) })
 	r.confineOrder(c)

@@ -287,6 +287,9 @@ func (r *reader) publish(c *channel) {
 
 // send submits a message to its groups. An unroutable one is returned and confirmed here, as the client requested.
 func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
+	if c.consumed != 0 {
+		r.awaitRoomFromAcks(c, route, m)
+	}
 	number := uint64(0)
 	if c.confirm {
 		number = c.next

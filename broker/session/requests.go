@@ -53,12 +53,13 @@ func (w *writer) consume(ch *channel, wish *consumeRequest) {
 	}
 	if wish.NoAck {
 		w.hadNoAckConsumer.Store(true) // before the limits are read
-		w.refreshRates()
 	}
+	w.refreshRates()
 	c := w.newConsumer(o, wish.queue)
 	c.tag, c.noAck, c.exclusive, c.prefetch, c.timeoutMs = tag, wish.NoAck, wish.Exclusive, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
 	c.queueNoAck = c.noAck && !w.queueMustRetain(wish.queue, w.paces(c) || len(o.slots) > 0)
+	c.window = w.firstWindow(c, wish.queue)
 	o.consumers[tag] = c
 	w.mark(o)
 	w.attach(o, c, wish, time.Now())
@@ -110,7 +111,6 @@ func (w *writer) newConsumer(o *writerChannel, q *topology.Queue) *consumer {
 	if w.byType == nil {
 		w.byType = &[stats.QueueTypes]stats.Counts{}
 	}
-	c.window = firstWindow(len(w.consumers))
 	w.pace(c)
 	return c
 }

@@ -1,6 +1,11 @@
 package session
 
-import "time"
+import (
+	"time"
+
+	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/routing"
+)
 
 // The reader submits publishes, and the writer acknowledgements. The two run side by side, except where a client can tell their order.
 
@@ -12,6 +17,32 @@ func (r *reader) awaitAcks() { r.awaitAcksUnless(func() bool { return false }) }
 func (r *reader) awaitRequeues() {
 	r.requeued = false
 	r.awaitAcksUnless(r.writerIsBlocked)
+}
+
+// queueFilter is a set of queues in one word. It may have more than were added.
+type queueFilter uint64
+
+func (f *queueFilter) add(id uint64)          { *f |= 1 << (id % 64) }
+func (f *queueFilter) mayHave(id uint64) bool { return *f&(1<<(id%64)) != 0 }
+
+// awaitRoomFromAcks has a message follow the acks before it, if its channel consumes from one of its queues, and that queue would drop or
+// refuse a message for want of the room that they make. It waits as awaitRequeues does.
+func (r *reader) awaitRoomFromAcks(c *channel, route *routing.Route, m *message.Message) {
+	if r.settled && len(r.acks) == 0 {
+		return
+	}
+	nowOrNever := m.Flags&message.FlagExpiration != 0 && m.Expiration == 0
+	for i := range route.Groups {
+		for _, id := range route.Groups[i].Queues {
+			if !c.consumed.mayHave(uint64(id)) {
+				continue
+			}
+			if q := r.catalog().QueueByID(uint64(id)); q != nil && (nowOrNever || q.Config.NeedsRoom()) {
+				r.awaitAcksUnless(r.writerIsBlocked)
+				return
+			}
+		}
+	}
 }
 
 // seenWrite is a write to the socket, and when the reader first saw it under way.

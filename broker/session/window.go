@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
 )
 
 // A consumer's window is how many bytes of deliveries may be in flight to its socket. Bytes that have been sent are granted again by a
@@ -15,6 +16,10 @@ import (
 //
 // Without a prefetch it also adapts to the client's speed, since a Credit can queue behind megabytes from publishers. It then grows only by
 // a fraction of the bytes sent, because at first even a slow client accepts whatever fits in its socket buffer.
+//
+// A burst that a window holds back counts toward the queue's length limit, or expires with a TTL of zero, although the client has room for
+// it. So a consumer with a prefetch always has the largest window, and any consumer of such a queue starts with it. That does not hold for
+// consumers whose deliveries may wait in the writer's memory.
 const (
 	windowLeast  = 16 << 10
 	windowFirst  = 1 << 20
@@ -29,9 +34,27 @@ const (
 	windowGrowth = 4
 )
 
-// firstWindow returns a consumer's initial window, given the number of consumers on its connection.
-func firstWindow(consumers int) uint32 {
-	return uint32(max(windowLeast, min(windowFirst, windowsFirst/consumers)))
+// firstWindow returns the window that a consumer of q starts with.
+func (w *writer) firstWindow(c *consumer, q *topology.Queue) uint32 {
+	least, most := w.windowBounds(c)
+	if q.Config.NeedsRoom() && !w.mayHoldBack(c) {
+		return uint32(most)
+	}
+	return uint32(least)
+}
+
+// mayHoldBack reports whether a consumer's deliveries may wait in the writer, for a rate limit or its channel's prefetch.
+func (w *writer) mayHoldBack(c *consumer) bool { return c.onChannel.limit > 0 || w.paces(c) }
+
+// windowBounds returns the smallest and the largest window of a consumer.
+func (w *writer) windowBounds(c *consumer) (least, most int64) {
+	consumers := int64(max(len(w.consumers), 1))
+	least = max(windowLeast, min(windowFirst, windowsFirst/consumers))
+	most = max(least, min(windowMost, windowsGrown/consumers))
+	if c.prefetch > 0 && !c.noAck && !w.mayHoldBack(c) {
+		return most, most
+	}
+	return least, most
 }
 
 // drain records that bytes of a consumer's window were sent to the socket.
@@ -62,9 +85,7 @@ func (w *writer) resizeWindow(c *consumer, now time.Time) {
 	if c.messages == 0 {
 		return
 	}
-	consumers := max(len(w.consumers), 1)
-	least := int64(firstWindow(consumers))
-	most := max(least, min(windowMost, int64(windowsGrown/consumers)))
+	least, most := w.windowBounds(c)
 	change := min(max(c.wanted(now.Sub(c.granted)), least), most) - int64(c.window)
 	c.granted = now
 	if change < 0 && -change < int64(c.window)/2 {

@@ -163,3 +163,59 @@ func TestMaxLengthDropsNothingWhenAConnectionWithManyChannelsEnds(t *testing.T) 
 	c.must(socket.Close(), "closing the socket")
 	equal(t, "delivered again", slices.Sorted(slices.Values(c.nextBodies(other, 6))), numbered(6))
 }
+
+// roomOrNothing has the ways to keep a message only if a consumer has room for it, or if it is the only one that waits.
+var roomOrNothing = map[string]struct {
+	arguments  amqp.Table
+	expiration string
+	holds      int
+}{
+	"drop-head":         {arguments: amqp.Table{"x-max-length": 1}, holds: 1},
+	"reject-publish":    {arguments: amqp.Table{"x-max-length": 1, "x-overflow": "reject-publish"}, holds: 1},
+	"the queue's TTL":   {arguments: amqp.Table{"x-message-ttl": 0}},
+	"the message's TTL": {expiration: "0"},
+}
+
+func TestAnAckMakesRoomForThePublishBehindIt(t *testing.T) {
+	t.Parallel()
+	for name, way := range roomOrNothing {
+		c, socket := connectCorked(t)
+		q := c.queue(way.arguments)
+		c.prefetch(1)
+		deliveries := c.consume(q)
+		bodies := numbered(20)
+		c.fill(q, bodies[:1+way.holds]...)
+		for i, body := range bodies[1+way.holds:] {
+			d := c.next(deliveries)
+			equal(t, name, string(d.Body), bodies[i])
+			socket.cork()
+			c.must(d.Ack(false), "basic.ack")
+			c.send("", q, amqp.Publishing{Body: []byte(body), Expiration: way.expiration})
+		}
+	}
+}
+
+// RabbitMQ hands 200 messages to a channel, whatever their size, before it waits for the socket.
+func TestAConsumerHasRoomForABurstOfLargeMessages(t *testing.T) {
+	t.Parallel()
+	const count = 100
+	for name, way := range roomOrNothing {
+		for _, prefetch := range []int{count, 0} {
+			if prefetch == 0 && way.expiration != "" { // a known difference: nothing tells of it beforehand
+				continue
+			}
+			c, publisher := connect(t), connect(t)
+			q := c.queue(way.arguments)
+			c.prefetch(prefetch)
+			deliveries := c.consume(q)
+			publisher.must(publisher.Tx(), "tx.select")
+			for _, id := range numbered(count) {
+				publisher.send("", q, amqp.Publishing{MessageId: id, Body: make([]byte, 50_000), Expiration: way.expiration})
+			}
+			publisher.must(publisher.TxCommit(), "tx.commit with %s", name)
+			for _, id := range numbered(count) {
+				equal(t, name, c.next(deliveries).MessageId, id)
+			}
+		}
+	}
+}
