@@ -110,6 +110,9 @@ func outboxesOn(t *testing.T, host oplog.Host, to dispatch.Groups, queues int) (
 	}, zerolog.Nop())
 	must(t, err)
 	t.Cleanup(func() { must(t, source.Close()) })
+	declared := make(chan struct{}) // earlier messages would wait for their queues, and nothing here wakes an outbox that was found empty
+	must(t, source.Ask(func(*queue.Set) { close(declared) }))
+	<-declared
 	for n := range uint64(letters) {
 		var b queue.Batch
 		m := message.Message{Priority: message.NoPriority, RoutingKey: []byte("source"), Body: make([]byte, octets)}
@@ -237,8 +240,8 @@ func TestManyOutboxesTakeTurns(t *testing.T) {
 func TestLettersThatNobodyAnswersLetOthersGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, ids := outboxesOf(t, &narrow{share: dispatch.Window, limit: math.MaxInt}, 50)
-		if f.goOn(); f.served() == len(ids) {
-			t.Fatal("all are served at once")
+		if f.goOn(); f.served() == 0 || f.served() == len(ids) {
+			t.Fatalf("%d outboxes are served at once", f.served())
 		}
 		f.pass() // which waits for loadPatience
 		if f.goOn(); f.served() != len(ids) {
