@@ -40,7 +40,7 @@ func (b *Broker) hook() {
 func (b *Broker) announce(inboxes *group.Inboxes, session uint64) *events.Announcer {
 	c := &b.config
 	a := events.New(events.Env{
-		Node: c.Node, Session: session, Name: c.NodeName, VHosts: c.announcedIn(), Catalog: b.editor.Catalog, Groups: &b.groups,
+		Node: c.Node, Session: session, Name: c.NodeName, VHosts: c.announcedIn(), Catalog: b.editor.Catalog, Groups: &b.groups, Old: c.old,
 		Inboxes: inboxes, Clock: c.systemTime, Keys: b.keys, Logger: b.ownLogger, Ready: b.groups.complete, HideValues: c.HideParameterValues,
 		Renew: func(key queue.SessionKey) { b.groups.links.Renew(key) }, // the links are created later
 	})

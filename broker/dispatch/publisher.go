@@ -26,7 +26,7 @@ type Publisher struct {
 	Own       bool         // the broker itself publishes, and may use internal exchanges
 	Early     bool         // groups may deliver transient messages without confirms before they are on the disk
 	Board     *stats.Board // receives the exchanges' counts, if not nil
-	Old       func() bool  // reports that groups do not support queue.Unsent yet. Nil: they do
+	Old       func() bool  // reports that groups are in a format before format.V3. Nil: they are not
 	catalog   func() *topology.Catalog
 
 	// Fits reports whether the messages are sealed as a vhost needs it. If not, theirs was deleted, and another has its name. Nil: they are.
@@ -208,11 +208,12 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 		if err != nil {
 			return err
 		}
-		if m.Flags&message.FlagProducer != 0 && (p.Old == nil || !p.Old()) {
+		if m.Flags&message.FlagProducer != 0 && !p.old() {
 			p.meet(g.Queues)
 			p.tellUnsent(backend, m.Sequence)
 		}
 		backend.batch.CountElsewhere(i > 0 && p.Counting()) // the first group counts it
+		backend.batch.Share(len(g.Queues) > 1 && !p.old())
 		if backend.prepareLong(m) {
 			p.long = true
 		}
@@ -227,6 +228,8 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 	p.load(copies, spread)
 	return nil
 }
+
+func (p *Publisher) old() bool { return p.Old != nil && p.Old() }
 
 // Traced reports whether the vhost traces messages published to the exchange that Exchange returned last.
 func (p *Publisher) Traced() bool { return p.last.vhost.Tracing }

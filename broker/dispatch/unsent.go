@@ -52,7 +52,7 @@ func (d *Door) doubtPublished() {
 // UnsentCommand returns the command that must precede numbered messages which bypass Publish; nil if there is none.
 func (p *Publisher) UnsentCommand() *queue.Unsent {
 	p.doubtPublished() // they may yet be refused, or be overtaken on their way
-	if p.unsent.version == 0 || p.Old != nil && p.Old() {
+	if p.unsent.version == 0 || p.old() {
 		return nil
 	}
 	return &queue.Unsent{Numbers: p.unsent.Clone()}

@@ -57,6 +57,7 @@ type Env struct {
 	Renew   func(queue.SessionKey) // restarts a session in the groups that have forgotten it
 	Clock   func() int64           // milliseconds since the epoch
 	Keys    *sealing.Keys          // of encrypted vhosts; nil: there are none
+	Old     func() bool            // see dispatch.Publisher.Old
 	Logger  zerolog.Logger
 	// HideValues leaves the values of runtime parameters out of events.
 	HideValues bool
@@ -296,7 +297,7 @@ func (a *Announcer) publisher(vhost string) *dispatch.Publisher {
 	p := a.publishers[vhost]
 	if p == nil {
 		p = dispatch.NewPublisher(a.door, auth.System, vhost, a.Catalog)
-		p.Own = true
+		p.Own, p.Old = true, a.Old
 		a.publishers[vhost] = p
 	}
 	return p

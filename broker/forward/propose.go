@@ -40,6 +40,7 @@ func (f *Forwarder) gather(route *routing.Route, m *message.Message, from *queue
 			continue
 		}
 		spread := open.batch.Spread()
+		open.batch.Share(from.Format >= format.V3)
 		open.batch.Publish(p.channel, number, p.queues, m)
 		if share := min(open.to.Share(), dispatch.Window); len(sent.parts) == 0 || share < sent.share {
 			sent.share = share

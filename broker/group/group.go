@@ -135,6 +135,9 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 		return nil, fmt.Errorf("opening group %d: %w", id, err)
 	}
 	g.log = log
+	if d, is := log.(oplog.Discounter); is {
+		g.set.Discount = d.Discount
+	}
 	if hooks.Opened != nil {
 		hooks.Opened(g)
 	}

@@ -9,7 +9,7 @@ import (
 
 // A publish command, after the command head:
 //
-//	0  flags    1 byte, publishConfirm, publishElsewhere and publishEarly
+//	0  flags    1 byte, publishConfirm, publishElsewhere, publishEarly and publishShared
 //	1  channel  2 bytes
 //	3  number   8 bytes, of the first message, counted by the channel; 0 without confirms
 //	11 count    4 bytes, messages
@@ -20,6 +20,7 @@ const (
 	publishConfirm   = 1 << iota
 	publishElsewhere // another command counts these messages toward the publisher's usage; see Usage
 	publishEarly     // see Batch.PublishEarly
+	publishShared    // see Batch.Share
 )
 
 const publishHead = 23
@@ -29,6 +30,7 @@ type Batch struct {
 	data      []byte
 	open      openPublish
 	elsewhere bool // another group counts the usage of these publishes
+	shares    bool // see Share
 	copies    int  // extra runs that its messages may create in queues other than their first target
 }
 
@@ -119,6 +121,10 @@ func (b *Batch) CountElsewhere(elsewhere bool) {
 	}
 }
 
+// Share sets whether the queues of the following publishes record among how many each message is shared, which lets the log free the
+// space around it. From format.V3 on.
+func (b *Batch) Share(shares bool) { b.shares = shares }
+
 // Publish appends a message for the targets, which are borrowed until the batch is closed. number is the message's sequence number on its
 // channel if it is to be confirmed, otherwise 0.
 func (b *Batch) Publish(channel uint16, number uint64, targets []ID, m *message.Message) {
@@ -152,6 +158,9 @@ func (b *Batch) begin(mode byte, channel uint16, number uint64, targets []ID) {
 	flags := mode
 	if b.elsewhere {
 		flags |= publishElsewhere
+	}
+	if b.shares && len(targets) > 1 {
+		flags |= publishShared
 	}
 	b.data = append(b.data, byte(OpPublish), commandVersion, 0, 0, 0, 0, flags)
 	b.data = le.AppendUint16(b.data, channel)
@@ -218,6 +227,7 @@ func (o *openPublish) trackStride(stride uint32, m *message.Message) {
 type publish struct {
 	confirm   bool
 	elsewhere bool // its usage is not counted here
+	shared    bool // see Batch.Share
 	channel   uint16
 	number    uint64
 	count     uint32
@@ -245,6 +255,7 @@ func (p *publish) decode(payload []byte, at uint32) error {
 	*p = publish{
 		confirm:   payload[0]&publishConfirm != 0,
 		elsewhere: payload[0]&publishElsewhere != 0,
+		shared:    payload[0]&publishShared != 0,
 		channel:   le.Uint16(payload[1:]),
 		number:    le.Uint64(payload[3:]),
 		count:     le.Uint32(payload[11:]),

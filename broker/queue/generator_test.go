@@ -293,6 +293,7 @@ func (g *generator) burst(p *player) *burst {
 		}
 	}
 	b.elsewhere = g.model.format >= format.V3 && g.chance(10)
+	b.shared = g.model.format >= format.V3
 	n := pick(g, 1, 1, 2, 5, 20)
 	alike := g.chance(50)
 	if g.deep && g.chance(20) {

@@ -123,7 +123,11 @@ func (s *Set) Ended() []ID {
 
 // Live visits the spans in the entries from <= index < to that some queue still needs.
 func (s *Set) Live(from, to uint64, visit func(oplog.Span)) {
-	some := func(r *runs.Run) { visit(r.Span()) }
+	some := func(r *runs.Run) {
+		span := r.Span()
+		span.Discount = uint32(r.Discount())
+		visit(span)
+	}
 	for _, q := range s.queues {
 		if q.ready+q.unacked+q.waiting.Count+q.stream.Count()+int64(q.outbox.Len()) > 0 {
 			q.within(from, to, s.unackedRetainsBytes(q), some)

@@ -18,6 +18,7 @@ type burst struct {
 	messages []message.Message
 
 	elsewhere bool // another group counts them
+	shared    bool // see Batch.Share
 	early     bool
 }
 

@@ -90,6 +90,9 @@ func (s *Set) publishRun(p *publish, number uint64, h *message.Head, r runs.Run)
 	if p.again {
 		return s.publishedAgain(p, number, r.Count)
 	}
+	if p.shared {
+		r.ShareAmong(len(p.targets) / 8)
+	}
 	if s.mayRefuse(p, h, r.Count) {
 		return s.publishSingly(p, number, h, r)
 	}

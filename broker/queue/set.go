@@ -34,6 +34,8 @@ type Set struct {
 	Spill func([]Effect)
 	// Now returns log time for Info, which is asked between entries. Apply does not call it. Nil: the time of the last entry.
 	Now func() int64
+	// Discount is called beside account, for every change in the live bytes that are left to other queues: see runs.Run.Discount. It may be nil.
+	Discount func(index uint64, bytes int64)
 
 	queues            map[ID]*queue
 	sessions          map[SessionKey]*session
@@ -77,8 +79,8 @@ const EffectsMax = 1 << 13
 
 // liveBytesDelta accumulates changes in the live bytes of one entry.
 type liveBytesDelta struct {
-	index uint64
-	bytes int64
+	index           uint64
+	bytes, discount int64
 }
 
 // NewSet makes an empty set. account is called for every change in the live bytes of an entry.
@@ -205,22 +207,27 @@ func (s *Set) answerFor(consumer, request uint32, outcome Outcome, ready uint64)
 }
 
 // retainBytes counts the bytes of r as live; releaseBytes undoes that.
-func (s *Set) retainBytes(r *runs.Run)  { s.changeLive(r.Index, r.Live()) }
-func (s *Set) releaseBytes(r *runs.Run) { s.changeLive(r.Index, -r.Live()) }
+func (s *Set) retainBytes(r *runs.Run)  { s.changeLive(r.Index, r.Live(), r.Discount()) }
+func (s *Set) releaseBytes(r *runs.Run) { s.changeLive(r.Index, -r.Live(), -r.Discount()) }
 
-func (s *Set) changeLive(index uint64, bytes int64) {
+func (s *Set) changeLive(index uint64, bytes, discount int64) {
 	if s.liveChange.index != index {
 		s.reportLive()
 		s.liveChange.index = index
 	}
 	s.liveChange.bytes += bytes
+	s.liveChange.discount += discount
 }
 
 func (s *Set) reportLive() {
-	if s.liveChange.bytes != 0 {
-		s.account(s.liveChange.index, s.liveChange.bytes)
-		s.liveChange.bytes = 0
+	change := &s.liveChange
+	if change.bytes != 0 {
+		s.account(change.index, change.bytes)
 	}
+	if change.discount != 0 && s.Discount != nil {
+		s.Discount(change.index, change.discount)
+	}
+	change.bytes, change.discount = 0, 0
 }
 
 // processQueue delivers, expires and drops messages and sets the next alarm, after a command has touched a queue.

@@ -94,7 +94,7 @@ func (s *Set) Restore(from io.Reader) error {
 	if fresh.codeLast(r); r.Bad || len(r.Data) > 0 {
 		return ErrSnapshot
 	}
-	fresh.Died, fresh.Deleted, fresh.Spill, fresh.Now = s.Died, s.Deleted, s.Spill, s.Now
+	fresh.Died, fresh.Deleted, fresh.Spill, fresh.Now, fresh.Discount = s.Died, s.Deleted, s.Spill, s.Now, s.Discount
 	*s = *fresh
 	return nil
 }

@@ -25,6 +25,7 @@ func (b batchSteps) encode() oplog.Batch {
 		}
 		batch.close() // bursts that could share a command are two here
 		batch.CountElsewhere(p.elsewhere)
+		batch.Share(p.shared)
 		number := p.number
 		for i := range p.messages {
 			if p.early {

@@ -15,12 +15,13 @@ import (
 
 // world does for a Set what a log does: it makes entries, keeps their bytes, and adds up what is alive of each.
 type world struct {
-	t       testing.TB
-	set     *Set
-	index   uint64
-	now     int64
-	entries map[uint64][]byte
-	live    map[uint64]int64
+	t        testing.TB
+	set      *Set
+	index    uint64
+	now      int64
+	entries  map[uint64][]byte
+	live     map[uint64]int64
+	discount int64 // of all live bytes
 }
 
 // worldBegins is the log time at which tests begin.
@@ -29,6 +30,7 @@ const worldBegins = 1000
 func newWorld(t testing.TB) *world {
 	w := &world{t: t, now: worldBegins, entries: map[uint64][]byte{}, live: map[uint64]int64{}}
 	w.set = NewSet(w.account)
+	w.set.Discount = func(_ uint64, bytes int64) { w.discount += bytes }
 	return w
 }
 
@@ -123,6 +125,11 @@ func restored(t testing.TB, snap []byte, account func(uint64, int64)) *Set {
 func (w *world) check() {
 	if err := consistent(w.set, w.live); err != nil {
 		w.t.Fatalf("after entry %d: %v", w.index, err)
+	}
+	discount := int64(0)
+	w.set.Live(0, Everything, func(sp oplog.Span) { discount += int64(sp.Discount) })
+	if discount != w.discount {
+		w.t.Fatalf("after entry %d: %d live bytes are discounted, reported were %d", w.index, discount, w.discount)
 	}
 }
 

@@ -143,6 +143,7 @@ func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *me
 		}
 		length, spread := b.Len(), b.Spread()
 		b.CountElsewhere(i > 0 && r.door.Counting())
+		b.Share(!r.env.old())
 		b.Publish(c.number, number, g.Queues, m)
 		spread = b.Spread() - spread
 		t.bytes += spread

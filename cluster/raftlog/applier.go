@@ -65,8 +65,7 @@ func (a *applier) startFrom(head *entries.Head) {
 
 // recountLive rebuilds the account of live bytes after a snapshot was restored.
 func (a *applier) recountLive(head *entries.Head) {
-	a.segments.Restore(head.Segments)
-	a.machine.Live(0, ^uint64(0), func(s oplog.Span) { a.segments.Account(s.Index, int64(s.Length)) })
+	a.segments.Restore(head.Segments, func(visit func(oplog.Span)) { a.machine.Live(0, ^uint64(0), visit) })
 	a.report()
 }
 
@@ -146,7 +145,7 @@ func (a *applier) carryOut(t *task) {
 	}
 	a.changes = nil
 	a.markIfDue()
-	a.postponed.peak = max(a.postponed.peak, a.segments.Live)
+	a.postponed.peak = max(a.postponed.peak, a.segments.Needed)
 	bytes := a.apply(t.entries)
 	a.progress.applied.Store(a.index)
 	a.progress.entries.Add(uint64(len(t.entries)))

@@ -5,12 +5,9 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"sort"
 	"sync/atomic"
-	"time"
 
 	"github.com/warrenmq/warren/store/entries"
-	"github.com/warrenmq/warren/store/oplog"
 )
 
 // A log is compacted up to a snapshot that is on the disk. Entries without live bytes are removed in ranges. If there are too many dead
@@ -19,12 +16,6 @@ import (
 //
 // Entries that no snapshot covers are left alone: after a crash they are applied again, and must be whole.
 const (
-	// packLeast and packMost bound how much is copied between two tasks of the applier. Each round walks the whole machine for live spans,
-	// so between these bounds a round is as large as the machine's state.
-	packLeast = 512 << 10
-	packMost  = 4 << 20
-	// packPause is how long a round waits if those of other groups take all the room.
-	packPause = 20 * time.Millisecond
 	// stateShare: a state is not written again before the log has grown by this many times its size.
 	stateShare = 4
 	// sinceMax bounds the log after the newest snapshot, in units of Options.SnapshotBytes: it is replayed at a start.
@@ -100,9 +91,9 @@ func (a *applier) othersKeepUp() bool {
 // slack is how many dead bytes the group may hold.
 func (a *applier) slack() int64 {
 	if a.short {
-		return a.segments.Live / liveShare
+		return a.segments.Needed / liveShare
 	}
-	return a.member.host.garbageShare() + a.segments.Live/liveShare
+	return a.member.host.garbageShare() + a.segments.Needed/liveShare
 }
 
 // FreeSpace makes all groups free the space that they would otherwise free later. Call it repeatedly while the disk is short of space. It does not block.
@@ -253,7 +244,7 @@ func (c *counter) Write(p []byte) (int, error) {
 
 // compact removes the entries up to index that have no live bytes, and begins to pack the sparse ones.
 func (a *applier) compact(index uint64) {
-	before := a.segments.Bytes
+	before := a.segments.Dead()
 	if dead := a.segments.Free(index); len(dead) > 0 {
 		b := a.entries.NewBatch()
 		for _, s := range dead {
@@ -264,71 +255,8 @@ func (a *applier) compact(index uint64) {
 	if a.sparse = a.segments.Sparse(index, a.slack()/2); a.postponesPacking(a.sparse) {
 		a.sparse = nil
 	}
-	a.packing, a.deadSeen = true, a.deadSeen-(before-a.segments.Bytes)
+	a.packing, a.deadSeen = true, a.deadSeen-(before-a.segments.Dead())
 	a.pack(index, a.entries)
-}
-
-// pack begins a round. If the store must first make room, the group goes on serving meanwhile.
-func (a *applier) pack(index uint64, in *entries.Store) {
-	h := a.member.host
-	if !a.hasToPack() || !h.Store.ShortOfRoom() {
-		a.packRound(index, in)
-		return
-	}
-	h.running.Go(func() {
-		h.Store.MakeRoom()
-		a.do(func() { a.packRound(index, in) })
-	})
-}
-
-func (a *applier) hasToPack() bool { return len(a.sparse) > 0 && !a.ending && !a.installing }
-
-// packRound does one round, and queues the next after the waiting tasks. It ends early if the disk has no space for the copies.
-func (a *applier) packRound(index uint64, in *entries.Store) {
-	if a.entries != in {
-		return
-	}
-	h := a.member.host
-	if !a.hasToPack() || h.Store.Spare() == 0 {
-		a.segments.Join(index)
-		a.deadLeft = min(a.segments.Dead(), max(a.deadSeen, 0))
-		a.bare = a.short && len(a.sparse) == 0
-		a.sparse, a.packing, a.short = nil, false, false
-		a.reclaim()
-		if !a.ending && a.snapshotDue() { // no further entry may come to have it taken
-			a.snapshot(nil)
-		}
-		return
-	}
-	n, bytes, most := 0, int64(0), min(max(a.state, packLeast), packMost)
-	for n < len(a.sparse) && (n == 0 || bytes+a.sparse[n].Live() <= most) {
-		bytes += a.sparse[n].Live()
-		n++
-	}
-	all := h.copying.Add(bytes)
-	defer h.copying.Add(-bytes)
-	if all > bytes && uint64(2*all) > h.Store.Spare() { // copies count twice, like an intake
-		h.soon(packPause, func() { a.do(func() { a.pack(index, in) }) })
-		return
-	}
-	round := a.sparse[:n]
-	a.sparse = a.sparse[n:]
-	before := a.segments.Bytes
-	if err := a.packAll(round); err != nil {
-		a.member.damaged(err)
-		a.packEach(round)
-	}
-	a.deadSeen -= before - a.segments.Bytes
-	a.do(func() { a.pack(index, in) })
-}
-
-// packEach packs segments one by one, and skips those that cannot be read completely.
-func (a *applier) packEach(round []entries.Segment) {
-	for i := range round {
-		if err := a.packAll(round[i : i+1]); err != nil {
-			a.segments.Leave(round[i].First)
-		}
-	}
 }
 
 // reclaim asks the store to reclaim the space of removed entries.
@@ -346,32 +274,6 @@ func (a *applier) report() {
 func (h *Host) heldBy(group uint64) *atomic.Int64 {
 	part, _ := h.parts.LoadOrStore(group, new(atomic.Int64))
 	return part.(*atomic.Int64)
-}
-
-// packAll packs segments, in one write.
-func (a *applier) packAll(round []entries.Segment) error {
-	live := make([][]oplog.Span, len(round))
-	a.machine.Live(round[0].First, round[len(round)-1].Last+1, func(s oplog.Span) {
-		i := sort.Search(len(round), func(i int) bool { return round[i].Last >= s.Index })
-		if i < len(round) && round[i].First <= s.Index {
-			live[i] = append(live[i], s)
-		}
-	})
-	b := a.entries.NewBatch()
-	left := make([]int64, len(round))
-	for i := range round {
-		var err error
-		a.reads.mark()
-		left[i], err = a.entries.PackTo(b, round[i].First, round[i].Last, live[i])
-		if a.reads.mark(); err != nil {
-			return err
-		}
-	}
-	a.member.host.Store.CommitLazily(b)
-	for i := range round {
-		a.segments.Packed(round[i].First, left[i])
-	}
-	return nil
 }
 
 // SegmentsOf passes a copy of an open group's segments to done, on the group's goroutine. It is for tests and statistics.

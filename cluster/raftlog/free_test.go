@@ -182,3 +182,19 @@ func TestWhenASmallSnapshotIsTakenEarly(t *testing.T) {
 		}
 	}
 }
+
+// TestARoundCopiesLittleThoughItsSegmentsSeemedEmpty: their messages had gone to a thousand queues, and one of these has kept half of them.
+func TestARoundCopiesLittleThoughItsSegmentsSeemedEmpty(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBursts(t, 24, neverDue)
+		b.keep(func(message int) bool { return message%2 == 0 })
+		b.do(func() {
+			for _, s := range b.messages {
+				b.applier.member.Discount(s.Index, int64(s.Length-s.Length/1000))
+			}
+		})
+		if b.pack(); b.walks < int(b.applier.segments.Live/packLeast) || b.applier.segments.Bytes > b.applier.segments.Live*9/8 {
+			t.Errorf("%d rounds have left %d bytes, for %d live ones", b.walks, b.applier.segments.Bytes, b.applier.segments.Live)
+		}
+	})
+}

@@ -224,6 +224,9 @@ func (m *member) Now() int64 { return m.time.now() }
 // Account implements oplog.Log.
 func (m *member) Account(index uint64, bytes int64) { m.applier.segments.Account(index, bytes) }
 
+// Discount implements oplog.Discounter.
+func (m *member) Discount(index uint64, bytes int64) { m.applier.segments.Discount(index, bytes) }
+
 // Damage implements oplog.Log.
 func (m *member) Damage() error {
 	m.mu.Lock()

@@ -27,14 +27,11 @@ type postponement struct {
 
 // postponesPacking reports whether sparse segments are left as they are for now.
 func (a *applier) postponesPacking(sparse []entries.Segment) bool {
-	p, copies := &a.postponed, int64(0)
-	for i := range sparse {
-		copies += sparse[i].Live()
-	}
+	p, copies := &a.postponed, needed(sparse)
 	if copies == 0 {
 		return false
 	}
-	if p.ceiling == 0 && copies >= postponeLeast && a.segments.Live <= p.peak-a.slack()/2 {
+	if p.ceiling == 0 && copies >= postponeLeast && a.segments.Needed <= p.peak-a.slack()/2 {
 		p.ceiling = a.segments.Bytes + a.slack()/growthShare
 	}
 	if a.short || a.segments.Bytes > p.ceiling || a.member.host.Store.Spare() < uint64(a.segments.Bytes) {
@@ -49,13 +46,13 @@ func (a *applier) postponesPacking(sparse []entries.Segment) bool {
 
 // watchDrain ends the postponement when the backlog no longer drains fast.
 func (a *applier) watchDrain() {
-	p, before := &a.postponed, a.segments.Live
+	p, before := &a.postponed, a.segments.Needed
 	p.watched = true
 	a.member.host.soon(drainPeriod, func() {
 		_ = a.member.Do(func() { // fails only if it is being closed
 			switch p.watched = false; {
 			case p.ceiling == 0:
-			case a.compacting() || before-a.segments.Live > before/drainShare:
+			case a.compacting() || before-a.segments.Needed > before/drainShare:
 				a.watchDrain()
 			default:
 				p.peak, p.ceiling = 0, 0

@@ -51,8 +51,8 @@ func (a *applier) renew(r *renewal) {
 	}
 	began := time.Now()
 	n, bytes := 0, int64(0)
-	for n < len(r.segments) && (n == 0 || bytes+r.segments[n].Bytes <= renewRound) {
-		bytes += r.segments[n].Bytes
+	for n < len(r.segments) && (n == 0 || bytes+r.segments[n].Weight() <= renewRound) {
+		bytes += r.segments[n].Weight()
 		n++
 	}
 	round := r.segments[:n]

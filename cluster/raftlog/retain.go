@@ -36,12 +36,12 @@ type mark struct {
 }
 
 func (a *applier) updateRetention() retention {
-	least, live := a.member.host.SnapshotBytes, a.segments.Live
+	least, live := a.member.host.SnapshotBytes, a.segments.Needed
 	if a.short {
 		live = 0
 	}
 	lag := live / lagShare
-	if a.segments.Garbage() <= lag {
+	if a.segments.Dead() <= lag {
 		lag = live
 	}
 	h := retention{lag: a.oldestWithin(max(least, lag)), stream: a.oldestWithin(max(streamShare*least, live)), trail: a.oldestWithin(min(least, a.slack()/2))}

@@ -46,9 +46,10 @@ func (b *timed) must(err error) {
 
 func (b *timed) start() {
 	b.t.Helper()
-	b.broker, b.store, b.stop = startWithStore(b.t, b.dir, nil, broker.Config{
+	stored, stop := startWithStore(b.t, b.dir, nil, broker.Config{
 		Listen: "127.0.0.1:0", Clock: b.now.Load, SystemClock: b.systemTime, Groups: b.groups,
 	})
+	b.broker, b.store, b.stop = stored.Broker, stored.store, stop
 	conn, err := amqp.Dial("amqp://guest:guest@" + b.broker.Listeners()[0].Addr.String())
 	b.must(err)
 	b.t.Cleanup(func() { conn.Close() })

@@ -35,9 +35,9 @@ type durableBroker struct {
 
 func startDurable(t *testing.T, dir string) *durableBroker {
 	t.Helper()
-	b, opened, stop := startWithStore(t, dir, nil, broker.Config{Listen: "127.0.0.1:0", Clock: nowMs})
+	b, stop := startWithStore(t, dir, nil, broker.Config{Listen: "127.0.0.1:0", Clock: nowMs})
 	t.Cleanup(stop)
-	return &durableBroker{t: t, store: opened, addr: b.Listeners()[0].Addr.String()}
+	return &durableBroker{t: t, store: b.store, addr: b.Listeners()[0].Addr.String()}
 }
 
 // publish sends count messages over a connection of its own to a queue of its own, at most window of them unconfirmed, and

@@ -21,8 +21,15 @@ import (
 
 func nowMs() int64 { return time.Now().UnixMilli() }
 
+// storedBroker is a broker in the test's process, with what it stores its data in.
+type storedBroker struct {
+	*broker.Broker
+	store *store.Store
+	host  *raftlog.Host
+}
+
 // startWithStore starts a standalone broker within the test, wired to its store as the program does it. fs may be nil.
-func startWithStore(t *testing.T, dir string, fs vfs.FS, c broker.Config) (b *broker.Broker, opened *store.Store, stop func()) {
+func startWithStore(t *testing.T, dir string, fs vfs.FS, c broker.Config) (stored storedBroker, stop func()) {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -39,9 +46,9 @@ func startWithStore(t *testing.T, dir string, fs vfs.FS, c broker.Config) (b *br
 	must(err)
 	host := raftlog.NewHost(raftlog.Options{Node: 1, Store: opened, Clock: c.Clock, Fatal: c.Fatal, Logger: zerolog.Nop()})
 	c.Meta, c.Log, metadata.AfterLogs = metadata, host, host.AfterRound
-	b, err = broker.Start(context.Background(), c)
+	b, err := broker.Start(context.Background(), c)
 	must(err)
-	return b, opened, func() {
+	return storedBroker{Broker: b, store: opened, host: host}, func() {
 		if err := errors.Join(b.Close(), host.Close(), opened.Close()); err != nil {
 			t.Error(err)
 		}
@@ -69,8 +76,8 @@ func startCounted(t *testing.T) *countedBroker {
 		}
 		return nil
 	}))
-	var stop func()
-	b.Broker, _, stop = startWithStore(t, "data", fs, broker.Config{NoClients: true, Clock: nowMs})
+	stored, stop := startWithStore(t, "data", fs, broker.Config{NoClients: true, Clock: nowMs})
+	b.Broker = stored.Broker
 	synctest.Wait()
 	timed.Store(true)
 	t.Cleanup(func() { timed.Store(false); stop() })

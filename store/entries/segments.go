@@ -2,39 +2,11 @@ package entries
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"sort"
+
+	"github.com/warrenmq/warren/store/oplog"
 )
-
-// Segment is a range of consecutive entries that are freed together. Bytes is their size on disk.
-type Segment struct {
-	First, Last uint64
-	Bytes       int64
-	live        int64
-	headers     float64 // bytes that its last packing kept beside each live byte; 0 after a start
-	unpackable  bool    // see Leave
-}
-
-// Live returns how many of the segment's bytes are needed.
-func (s *Segment) Live() int64 { return s.live }
-
-// overhead estimates the bytes that are not live and that packing would keep. With small messages they can outweigh the live ones.
-func (s *Segment) overhead() int64 { return int64(math.Round(s.headers * float64(s.live))) }
-
-func (s *Segment) setOverhead(bytes int64) {
-	s.headers = float64(max(bytes, 0)) / float64(max(s.live, 1))
-}
-
-// garbage estimates how many bytes packing would free. It is never negative, although a message is live once for each of its queues.
-func (s *Segment) garbage() int64 { return max(s.Bytes-s.live-s.overhead(), 0) }
-
-// join appends the next segment.
-func (s *Segment) join(next *Segment) {
-	overhead := s.overhead() + next.overhead()
-	s.Last, s.Bytes, s.live, s.unpackable = next.Last, s.Bytes+next.Bytes, s.live+next.live, s.unpackable || next.unpackable
-	s.setOverhead(overhead)
-}
 
 const (
 	// segmentBytes is the size at which a segment is closed. Messages that are consumed immediately are freed in steps of this size, before
@@ -46,18 +18,36 @@ const (
 
 // Segments tracks the live bytes of each segment. owner: the machine's goroutine
 type Segments struct {
-	list  []Segment
-	found int   // where find looks first: a backlog is counted and consumed in order
-	Bytes int64 // of all
-	Live  int64
+	list   []Segment
+	found  int   // where find looks first: a backlog is counted and consumed in order
+	Bytes  int64 // of all
+	Live   int64
+	Needed int64
 }
 
-// Restore loads the segments of a snapshot. The caller then reports their live bytes with Account.
-func (s *Segments) Restore(list []Segment) {
-	*s = Segments{list: slices.Clone(list)}
-	for i := range s.list {
-		s.Bytes += s.list[i].Bytes
+// Restore loads the segments of a snapshot. live visits all live spans.
+func (s *Segments) Restore(list []Segment, live func(visit func(oplog.Span))) {
+	*s = Segments{list: make([]Segment, len(list))}
+	for i := range list {
+		s.list[i] = Segment{First: list[i].First, Last: list[i].Last, Bytes: list[i].Bytes}
 	}
+	live(func(span oplog.Span) {
+		g := s.holding(span.Index)
+		g.whole.bytes += int64(span.Length)
+		g.divided.bytes += int64(span.Length - span.Discount)
+	})
+	for i := range s.list {
+		g := &s.list[i]
+		s.Bytes, s.Live = s.Bytes+g.Bytes, s.Live+g.Live()
+		s.estimate(g)
+	}
+}
+
+// estimate brings the needed bytes up to date after a change of a segment.
+func (s *Segments) estimate(g *Segment) {
+	needed := max(min(g.whole.estimate(), g.divided.estimate(), g.Bytes), 0)
+	s.Needed += needed - g.needed
+	g.needed = needed
 }
 
 // Add appends a new entry with this many bytes of data.
@@ -67,6 +57,7 @@ func (s *Segments) Add(index uint64, data int) {
 	if n := len(s.list); n > 0 {
 		if last := &s.list[n-1]; last.Bytes < segmentBytes && last.Last+1 == index {
 			last.Last, last.Bytes = index, last.Bytes+bytes
+			s.estimate(last)
 			return
 		}
 	}
@@ -75,15 +66,29 @@ func (s *Segments) Add(index uint64, data int) {
 
 // Account adds to the live bytes of an entry.
 func (s *Segments) Account(index uint64, bytes int64) {
-	g := s.find(index)
-	if g == nil {
-		bug("entry %d is in no segment, and %d bytes of it are said to be live", index, bytes)
-	}
-	g.live, g.unpackable = g.live+bytes, false
+	g := s.holding(index)
+	g.whole.bytes, g.divided.bytes, g.unpackable = g.whole.bytes+bytes, g.divided.bytes+bytes, false
 	s.Live += bytes
-	if g.live < 0 {
+	if g.Live() < 0 {
 		bug("entry %d: more bytes released than were live", index)
 	}
+	s.estimate(g)
+}
+
+// Discount adds to the live bytes of an entry that are probably counted more than once.
+func (s *Segments) Discount(index uint64, bytes int64) {
+	g := s.holding(index)
+	g.divided.bytes -= bytes
+	s.estimate(g)
+}
+
+// holding returns the segment of an entry that has live bytes.
+func (s *Segments) holding(index uint64) *Segment {
+	g := s.find(index)
+	if g == nil {
+		bug("entry %d is in no segment, and bytes of it are said to be live", index)
+	}
+	return g
 }
 
 func (s *Segments) find(index uint64) *Segment {
@@ -106,23 +111,14 @@ func (s *Segments) find(index uint64) *Segment {
 // Needs reports whether an entry may have live bytes.
 func (s *Segments) Needs(index uint64) bool {
 	g := s.find(index)
-	return g != nil && g.live > 0
+	return g != nil && g.Live() > 0
 }
 
 // Len returns the number of segments.
 func (s *Segments) Len() int { return len(s.list) }
 
-// Dead returns the number of bytes that are not live.
-func (s *Segments) Dead() int64 { return max(s.Bytes-s.Live, 0) }
-
-// Garbage estimates how many of the dead bytes can be freed. It looks at every segment.
-func (s *Segments) Garbage() int64 {
-	garbage := s.Dead()
-	for i := range s.list {
-		garbage -= s.list[i].overhead()
-	}
-	return max(garbage, 0)
-}
+// Dead estimates how many bytes can be freed.
+func (s *Segments) Dead() int64 { return s.Bytes - s.Needed }
 
 // Snapshot returns a copy for a snapshot.
 func (s *Segments) Snapshot() []Segment { return slices.Clone(s.list) }
@@ -131,7 +127,7 @@ func (s *Segments) Snapshot() []Segment { return slices.Clone(s.list) }
 func (s *Segments) Free(upTo uint64) []Segment {
 	var dead []Segment
 	s.list = slices.DeleteFunc(s.list, func(g Segment) bool {
-		if g.live > 0 || g.Last > upTo {
+		if g.Live() > 0 || g.Last > upTo {
 			return false
 		}
 		s.Bytes -= g.Bytes
@@ -148,13 +144,13 @@ func (s *Segments) Free(upTo uint64) []Segment {
 // Sparse returns segments that end at or before upTo and are worth packing, in log order. It picks those with the largest share of garbage,
 // until at most slack bytes of it would remain. The caller reports each one that it packs with Packed.
 func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
-	excess := s.Garbage() - slack
+	excess := s.Dead() - slack
 	if excess <= 0 {
 		return nil
 	}
 	var list []Segment
 	for _, g := range s.list {
-		if g.Last <= upTo && g.live > 0 && !g.unpackable && g.garbage() > g.Bytes/packShare {
+		if g.Last <= upTo && g.WorthPacking() {
 			list = append(list, g)
 		}
 	}
@@ -171,18 +167,52 @@ func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
 	return list
 }
 
-// packShare: a segment of which less than 1/packShare is garbage is not worth copying.
-const packShare = 8
+// Measure raises the estimate for the segment that begins at first, if its live spans cover more, and returns the segment. It reorders the spans.
+func (s *Segments) Measure(first uint64, spans []oplog.Span) Segment {
+	g := s.beginning(first)
+	if g.divided.bytes < g.whole.bytes {
+		if size := covered(spans); size > g.divided.estimate() {
+			g.divided.correct(size)
+			s.estimate(g)
+		}
+	}
+	return *g
+}
+
+// covered returns how many different bytes the spans have.
+func covered(spans []oplog.Span) (bytes int64) {
+	slices.SortFunc(spans, func(a, b oplog.Span) int {
+		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Offset, b.Offset))
+	})
+	index, end := uint64(0), uint32(0)
+	for _, span := range spans {
+		if span.Index != index {
+			index, end = span.Index, 0
+		}
+		from := max(end, span.Offset)
+		end = max(from, span.Offset+span.Length)
+		bytes += int64(end - from)
+	}
+	return bytes
+}
 
 // Packed records the remaining size on disk of the segment that begins at first.
 func (s *Segments) Packed(first uint64, bytes int64) {
+	g := s.beginning(first)
+	s.Bytes += bytes - g.Bytes
+	g.Bytes = bytes
+	g.whole.correct(bytes)
+	g.divided.correct(bytes)
+	s.estimate(g)
+}
+
+// beginning returns the segment that begins at first.
+func (s *Segments) beginning(first uint64) *Segment {
 	g := s.find(first)
 	if g == nil || g.First != first {
 		bug("no segment begins at entry %d", first)
 	}
-	s.Bytes += bytes - g.Bytes
-	g.Bytes = bytes
-	g.setOverhead(bytes - g.live)
+	return g
 }
 
 // Leave records that the segment that begins at first cannot be packed. That holds until its live bytes change: the unreadable ones may
@@ -197,8 +227,9 @@ func (s *Segments) Leave(first uint64) {
 func (s *Segments) Join(upTo uint64) {
 	joined := s.list[:0]
 	for _, g := range s.list {
-		if n := len(joined); n > 0 && g.Last <= upTo && joined[n-1].Bytes+g.Bytes <= joinedBytes {
+		if n := len(joined); n > 0 && g.Last <= upTo && joined[n-1].Weight()+g.Weight() <= joinedBytes {
 			joined[n-1].join(&g)
+			s.estimate(&joined[n-1])
 			continue
 		}
 		joined = append(joined, g)

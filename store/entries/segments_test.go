@@ -3,6 +3,8 @@ package entries
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // book is a Segments with entries of a size.
@@ -123,12 +125,13 @@ func TestTheAccountIsRightAfterARestart(t *testing.T) {
 		}
 	}
 	again := &Segments{}
-	again.Restore(s.Snapshot())
-	for i, bytes := range live {
-		if bytes > 0 {
-			again.Account(i, bytes)
+	again.Restore(s.Snapshot(), func(visit func(oplog.Span)) {
+		for i, bytes := range live {
+			if bytes > 0 {
+				visit(oplog.Span{Index: i, Length: uint32(bytes)})
+			}
 		}
-	}
+	})
 	if again.Bytes != s.Bytes || again.Live != s.Live {
 		t.Errorf("%d bytes %d live, before %d %d", again.Bytes, again.Live, s.Bytes, s.Live)
 	}
@@ -162,8 +165,8 @@ func TestASegmentIsPackedAgainOnlyWhenMoreHasDied(t *testing.T) {
 			s.Packed(g.First, g.Bytes)
 		}
 		s.Join(40)
-		if again := s.Sparse(40, 0); len(again) > 0 || s.Garbage() != 0 {
-			t.Errorf("%d %% live: %d segments are packed again, for %d bytes", percentLive, len(again), s.Garbage())
+		if again := s.Sparse(40, 0); len(again) > 0 || s.Dead() != 0 {
+			t.Errorf("%d %% live: %d segments are packed again, for %d bytes", percentLive, len(again), s.Dead())
 		}
 		first := s.Snapshot()[0]
 		s.Account(first.First, -first.Live()/4)
@@ -173,5 +176,46 @@ func TestASegmentIsPackedAgainOnlyWhenMoreHasDied(t *testing.T) {
 		if again := s.Sparse(40, first.Bytes/3); len(again) > 0 {
 			t.Errorf("%d %% live: headers use up the tolerated garbage", percentLive)
 		}
+	}
+}
+
+// sharedBy accounts for bytes of an entry that so many queues hold, or release if their number is negative, out of as many as got them.
+func sharedBy(s *Segments, index uint64, bytes, queues, of int64) {
+	s.Account(index, queues*bytes)
+	s.Discount(index, queues*(bytes-bytes/of))
+}
+
+// TestABacklogOfManyQueuesHidesNoOtherGarbage, also if nothing is discounted, as in format 2.
+func TestABacklogOfManyQueuesHidesNoOtherGarbage(t *testing.T) {
+	s := book(40, segmentBytes)
+	for index := uint64(1); index <= 40; index++ {
+		s.Account(index, segmentBytes*(1+99*int64(index%2)))
+	}
+	s.Join(40)
+	for index := uint64(2); index <= 40; index += 2 {
+		s.Account(index, -segmentBytes)
+	}
+	if s.Dead() < 20*segmentBytes || s.Needed > s.Bytes/2 {
+		t.Errorf("of %d bytes %d are dead and %d needed", s.Bytes, s.Dead(), s.Needed)
+	}
+}
+
+// TestASharedBacklogIsMeasuredOnce, however few of its queues have kept it; and its end is noticed, however small their share was.
+func TestASharedBacklogIsMeasuredOnce(t *testing.T) {
+	const queues, own = 1024, segmentBytes / 64
+	s := book(1, segmentBytes)
+	sharedBy(s, 1, segmentBytes-own, queues, queues)
+	s.Account(1, own)
+	if len(s.Sparse(1, 0)) > 0 {
+		t.Error("it is sparse while all queues have it")
+	}
+	sharedBy(s, 1, segmentBytes-own, 2-queues, queues)
+	backlog := oplog.Span{Index: 1, Offset: own, Length: segmentBytes - own}
+	if g := s.Measure(1, []oplog.Span{backlog, {Index: 1, Length: own}, backlog}); g.Needed() != segmentBytes || len(s.Sparse(1, 0)) > 0 {
+		t.Errorf("two queues have it, and %d of %d bytes are needed", g.Needed(), g.Bytes)
+	}
+	sharedBy(s, 1, segmentBytes-own, -2, queues)
+	if len(s.Sparse(1, 0)) != 1 || s.Needed != own {
+		t.Errorf("no queue has it, and %d bytes are needed", s.Needed)
 	}
 }

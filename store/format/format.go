@@ -46,6 +46,7 @@ const (
 	//   - lanes that are packed sooner in a group with many queues
 	//   - exchanges of the types x-federation-upstream and x-jms-topic
 	//   - notices of alarms that say how much room a disk has for letters
+	//   - runs that know among how many queues their bytes are shared
 	//   - the value log, which holds the data of long entries
 	V3 Version = 3
 	// Newest is the highest format that this program knows.

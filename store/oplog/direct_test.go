@@ -297,8 +297,8 @@ func ExampleDirectHost() {
 	close(s.ready)
 	_ = log.Propose(Batch{Data: keep([]byte("hello"))})
 	_ = log.Close()
-	fmt.Println(s.kept)
-	// Output: [{1 5 5}]
+	fmt.Printf("%+v", s.kept)
+	// Output: [{Index:1 Offset:5 Length:5 Discount:0}]
 }
 
 // TestCallsAndBatchesKeepTheirOrder: what a call sends again to a consumer must precede the answer to a later cancellation.

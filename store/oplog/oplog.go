@@ -77,6 +77,8 @@ type Entry struct {
 type Span struct {
 	Index          uint64
 	Offset, Length uint32
+	// Discount is how many of these bytes were reported to Discounter.Discount. Only Machine.Live sets it.
+	Discount uint32
 }
 
 // Machine is the state machine of a group. Entries are applied to it on one goroutine, in index order, each once.
@@ -120,6 +122,14 @@ type Log interface {
 	// Do runs f on the machine's goroutine, between entries. It does not block.
 	Do(f func()) error
 	Close() error
+}
+
+// Discounter is a Log that wants to know which live bytes are counted more than once. It could not tell otherwise whether an entry that many
+// queues refer to is mostly dead.
+type Discounter interface {
+	// Discount adds to the part of an entry's live bytes that other queues are expected to count too, or subtracts from it. It is an estimate
+	// that affects only when space is freed. Only from the machine's goroutine, while Log.Account may be called for the entry.
+	Discount(index uint64, bytes int64)
 }
 
 // Renewer is a Log that keeps its entries on the disk, and can rewrite their live bytes.

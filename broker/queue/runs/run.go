@@ -35,6 +35,16 @@ const (
 	Dedup                   // holds deduplication keys
 )
 
+// The upper four bits of the flags hold the binary logarithm, rounded down, of the number of queues that the messages were published to.
+const (
+	sharingShift = 4
+	sharingMost  = 15
+)
+
+// shareLeast is about what a message takes in memory and in a snapshot for each of its queues. Its share is never less, so a log does not
+// look at millions of runs to free less than they take themselves.
+const shareLeast = 8
+
 // RecordGap is the size of the length prefix between two records.
 const RecordGap = 4
 
@@ -92,6 +102,20 @@ func (r *Run) Bytes() int64 { return int64(r.Size) * int64(r.Count) }
 
 // Live is how many bytes of its entry r keeps live.
 func (r *Run) Live() int64 { return int64(r.Stride) * int64(r.Count) }
+
+// ShareAmong records that so many queues get the messages, and keep the same bytes live.
+func (r *Run) ShareAmong(queues int) {
+	if queues > 1 {
+		r.Flags |= uint8(min(bits.Len(uint(queues))-1, sharingMost)) << sharingShift
+	}
+}
+
+// Discount is the part of Live that is left to the other queues of its messages. While all of them have a message, their shares add up to
+// between once and twice its bytes, unless shareLeast applies.
+func (r *Run) Discount() int64 {
+	share := min(max(r.Stride>>(r.Flags>>sharingShift), shareLeast), r.Stride)
+	return int64(r.Stride-share) * int64(r.Count)
+}
 
 // Span returns the range of r's records, each with its length prefix. The spans of adjacent runs therefore touch, and runs that are merged
 // later can be read as one.
