@@ -184,7 +184,10 @@ func (a *applier) apply(committed []*raftpb.Entry) (bytes int64) {
 		bytes += int64(len(data))
 	}
 	if len(a.list) > 0 {
+		clock := a.member.host.Clock
+		began := clock()
 		a.machine.Apply(a.list)
+		a.busyMs += max(clock()-began, 0)
 	}
 	a.cache.forgetDead(a.segments.Needs)
 	clear(a.list)

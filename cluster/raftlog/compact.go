@@ -20,6 +20,10 @@ const (
 	stateShare = 4
 	// sinceMax bounds the log after the newest snapshot, in units of Options.SnapshotBytes: it is replayed at a start.
 	sinceMax = 16
+	// Few bytes can be much work, as when they go to thousands of queues. So a snapshot is also due when the entries behind the last one took
+	// replayMs to apply, and a millisecond for every stateBytesPerMs of it: about as long as a start needs to read it.
+	replayMs        = 1000
+	stateBytesPerMs = 20 << 10
 	// liveShare: dead bytes are tolerated up to 1/liveShare of the live ones.
 	liveShare = 12
 	// A member takes a snapshot after only cheapBytes of log, if that is at least cheapShare times the snapshot's size: entries that are
@@ -39,6 +43,7 @@ const (
 type compaction struct {
 	head     *entries.Head     // newest snapshot
 	since    int64             // bytes applied since
+	busyMs   int64             // how long that took
 	state    int64             // size of its state
 	deadLeft int64             // dead bytes that the last compaction left
 	deadSeen int64             // dead bytes when the current compaction took its snapshot, less what it has freed
@@ -65,7 +70,19 @@ func (a *applier) snapshotDue() bool {
 		return false
 	}
 	least := a.member.host.SnapshotBytes
-	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.muchHasDied() || a.cheapDue()
+	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.muchHasDied() || a.cheapDue() || a.replayIsSlow()
+}
+
+// replayIsSlow reports whether a start would take long to apply the entries behind the snapshot. That is no reason to fill the disk: if
+// another snapshot might not fit, the time is counted anew.
+func (a *applier) replayIsSlow() bool {
+	if a.busyMs < max(replayMs, a.state/stateBytesPerMs) {
+		return false
+	}
+	if a.member.host.Store.Spare() <= uint64(2*a.state) {
+		a.busyMs = 0
+	}
+	return a.busyMs > 0
 }
 
 // compacting reports whether a snapshot is being written or installed, or entries are being packed.
@@ -180,7 +197,8 @@ func (a *applier) snapshot(done func()) {
 		a.member.host.Fatal(fmt.Errorf("group %d: snapshot at %d: %w", a.member.group, a.index, err))
 		return
 	}
-	a.head, a.since, a.state, a.writing, a.deadSeen = head, 0, size, true, a.segments.Dead()
+	a.head, a.since, a.busyMs = head, 0, 0
+	a.state, a.writing, a.deadSeen = size, true, a.segments.Dead()
 	held := a.updateRetention()
 	a.member.host.Store.Commit(b, func() {
 		a.member.worker.call(func() { a.member.snapshotWritten(head, held) })

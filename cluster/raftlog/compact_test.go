@@ -5,12 +5,14 @@ import (
 	"io"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/warrenmq/warren/store/entries"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // wantReadable fails unless all that is live reads as it was proposed.
@@ -242,5 +244,55 @@ func TestNothingIsRemovedThatRaftStillReads(t *testing.T) {
 	must(t, p.stage.settle())
 	if _, err := m.log.Entries(first, limit, 1<<30); err != nil || m.log.head == nil || !m.unfit() {
 		t.Errorf("%v; snapshot: %v; damage: %v", err, m.log.head, m.Damage())
+	}
+}
+
+// laborious is a machine that takes time for each entry, however short, and has a state of a given size.
+type laborious struct {
+	burstLog
+	clock     *atomic.Int64
+	snapshots int
+}
+
+const labourMs = replayMs / 10
+
+func (m *laborious) Apply(list []oplog.Entry) {
+	m.clock.Add(labourMs)
+	m.burstLog.Apply(list)
+}
+
+func (m *laborious) Snapshot(w io.Writer) error {
+	m.snapshots++
+	return m.burstLog.Snapshot(w)
+}
+
+// TestAStartHasLittleWorkToRepeat, though all of it is in a few bytes of log. A large state is written less often, and not onto a full disk.
+func TestAStartHasLittleWorkToRepeat(t *testing.T) {
+	for name, c := range map[string]struct {
+		state, free uint64
+		want        int
+	}{
+		"a small state": {1, 1 << 30, 5},
+		"a large state": {2 * replayMs * stateBytesPerMs, 1 << 30, 3},
+		"a full disk":   {1, 1 << 20, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := &smallDisk{FS: vfs.NewMem()}
+			disk.free.Store(1 << 30)
+			n := start(t, disk, Options{})
+			defer n.stop()
+			m := &laborious{applied: make(chan struct{}, 1), state: make([]byte, c.state), clock: &n.now}
+			m.log = n.open(1, m)
+			disk.free.Store(c.free)
+			for range 5 * replayMs / labourMs {
+				n.now.Add(replayMs) // idle
+				must(t, m.log.Propose(oplog.Batch{Data: []byte{0}}))
+				<-m.applied
+				synctest.Wait()
+			}
+			if m.snapshots != c.want {
+				t.Errorf("%s: %d snapshots, want %d", name, m.snapshots, c.want)
+			}
+		})
 	}
 }
