@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -159,5 +160,21 @@ func TestASnapshotHasTheRevisionsThatALeaderWaitsFor(t *testing.T) {
 	s := restored(t, snapshot(t, w.set), w.account)
 	if _, filed := s.Usage(); s.Revision() != 7 || filed != 8 {
 		t.Errorf("the revisions are %d and %d", s.Revision(), filed)
+	}
+}
+
+// TestASnapshotIsCheckedWhereverItsPiecesEnd, also within its checksum.
+func TestASnapshotIsCheckedWhereverItsPiecesEnd(t *testing.T) {
+	for size := 2*pieceSize - 2*checksumSize; size <= 2*pieceSize+checksumSize; size++ {
+		data := make([]byte, size)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(data) // it never fails
+		summed := le.AppendUint32(data, crc32.Checksum(data, checksums))
+		if r, err := readChecked(bytes.NewReader(summed)); err != nil || r.Left() != size || !bytes.Equal(r.Take(size), data) {
+			t.Fatalf("%d bytes are not read back: %v", size, err)
+		}
+		summed[pieceSize]++
+		if _, err := readChecked(bytes.NewReader(summed)); !errors.Is(err, ErrSnapshot) {
+			t.Fatalf("%d bytes, of which one is wrong: %v", size, err)
+		}
 	}
 }

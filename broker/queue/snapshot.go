@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"bytes"
 	"errors"
 	"hash/crc32"
 	"io"
@@ -63,15 +64,12 @@ func (s *Set) appendVersion(dst []byte) []byte {
 
 // Restore replaces the state by one that Snapshot wrote. It does not call account: ask Live.
 func (s *Set) Restore(from io.Reader) error {
-	data, err := io.ReadAll(from)
+	r, err := readChecked(from)
 	if err != nil {
 		return err
 	}
-	end := len(data) - checksumSize
-	if end < 1 || crc32.Checksum(data[:end], checksums) != le.Uint32(data[end:]) {
-		return ErrSnapshot
-	}
-	version, r := data[0], codec.Reader(data[1:end])
+	var version uint8
+	r.Int8(&version)
 	fresh := NewSet(s.account)
 	switch version {
 	case snapshotPlain, snapshotWithParked:
@@ -91,12 +89,37 @@ func (s *Set) Restore(from io.Reader) error {
 			fresh.adopt(q)
 		}
 	}
-	if fresh.codeLast(r); r.Bad || len(r.Data) > 0 {
+	if fresh.codeLast(r); r.Bad || r.Left() > 0 {
 		return ErrSnapshot
 	}
 	fresh.Died, fresh.Deleted, fresh.Spill, fresh.Now, fresh.Discount = s.Died, s.Deleted, s.Spill, s.Now, s.Discount
 	*s = *fresh
 	return nil
+}
+
+// pieceSize is how many bytes of a snapshot are read into one buffer.
+const pieceSize = 1 << 20
+
+// readChecked reads a snapshot, and checks and removes its checksum. It is kept in pieces, each of which is freed once it is decoded. Otherwise
+// a start would need the memory of a state twice, and a broker that has filled its budget would never start again.
+func readChecked(from io.Reader) (*codec.Codec, error) {
+	r, sum := codec.Reader(nil), uint32(0)
+	var last []byte // might be the checksum
+	for {
+		piece, err := io.ReadAll(io.MultiReader(bytes.NewReader(last), io.LimitReader(from, pieceSize)))
+		if err != nil {
+			return nil, err
+		}
+		end := len(piece) - checksumSize
+		if end < 0 || end == 0 && sum != le.Uint32(piece) {
+			return nil, ErrSnapshot
+		}
+		if end == 0 {
+			return r, nil
+		}
+		sum = crc32.Update(sum, checksums, piece[:end])
+		r.More, last = append(r.More, piece[:end]), piece[end:]
+	}
 }
 
 // adopt adds a decoded queue, and computes the fields that a snapshot omits.

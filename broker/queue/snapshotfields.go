@@ -39,7 +39,7 @@ func (s *Set) codeShared(w *codec.Codec, withParked bool) {
 func (s *Set) codeLast(w *codec.Codec) {
 	lags := s.lag != 0 || s.skipped != 0
 	follows := func(needed bool) bool {
-		return s.format >= format.V3 && (needed || s.era != 0 || w.Reading && len(w.Data) > 0)
+		return s.format >= format.V3 && (needed || s.era != 0 || w.Reading && w.Left() > 0)
 	}
 	if follows(lags || s.configured != 0 || s.letterNumberFloor != 0) {
 		w.Int64(&s.configured)

@@ -71,6 +71,39 @@ func TestACrowdDoesNotOutrunTheMemoryAlarm(t *testing.T) {
 	}
 }
 
+// TestAFullBrokerStartsInTheMemoryThatItHad: a container that has filled its budget would otherwise be killed at every start.
+func TestAFullBrokerStartsInTheMemoryThatItHad(t *testing.T) {
+	if testing.Short() || len(buildFlags) > 0 {
+		t.Skip("for a broker without the race detector, which has its own need for memory")
+	}
+	dir, args := t.TempDir(), []string{"--data-dir", "data", "--total-memory-available-override-value", "512MiB"}
+	p := run(t, dir, args...)
+	ch := p.channel()
+	for i := range 400 {
+		_, err := ch.QueueDeclare(subscriber(i), true, false, false, true, nil)
+		must(t, err)
+		must(t, ch.QueueBind(subscriber(i), "", "amq.fanout", true, nil))
+	}
+	go func() { // messages of different sizes each take a place in the memory of each queue
+		for size := 0; ch.Publish("amq.fanout", "", false, false, amqp.Publishing{Body: make([]byte, size%100)}) == nil; size++ {
+			continue
+		}
+	}()
+	lastClear := time.Now() // the first alarms end with the next garbage collection
+	within(t, 3*time.Minute, "the alarm lasts", func() bool {
+		if said := p.stdout.String(); strings.Count(said, "alarm raised") == strings.Count(said, "alarm cleared") {
+			lastClear = time.Now()
+		}
+		return time.Since(lastClear) > 5*time.Second
+	})
+	ran := p.peak()
+	p.stop()
+	started := run(t, dir, args...).peak()
+	if t.Logf("%d MiB at the alarm, %d at the start", ran>>20, started>>20); started > ran+ran/4 {
+		t.Error("the start takes much more")
+	}
+}
+
 // flood publishes a message again and again, until the connection ends.
 func flood(ch *amqp.Channel, queue string, m amqp.Publishing) {
 	for ch.Publish("", queue, false, false, m) == nil {

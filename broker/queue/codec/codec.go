@@ -14,7 +14,8 @@ import (
 
 // Codec writes fields, or reads them.
 type Codec struct {
-	Data    []byte // what was written, or is still to be read
+	Data    []byte   // what was written, or is still to be read
+	More    [][]byte // to be read behind Data. The codec lets go of each piece that it has read
 	Reading bool
 	Bad     bool // set permanently once input was truncated or invalid; the decoded values are then unusable
 
@@ -37,12 +38,35 @@ func (c *Codec) Require(sound bool) { c.Bad = c.Bad || !sound }
 // Take reads n bytes, which are borrowed; nil if there are fewer.
 func (c *Codec) Take(n int) []byte {
 	if c.Bad || n < 0 || len(c.Data) < n {
-		c.Bad = true
-		return nil
+		return c.takeAcross(n)
 	}
 	b := c.Data[:n:n]
 	c.Data = c.Data[n:]
 	return b
+}
+
+// takeAcross is Take for bytes that reach into further pieces.
+func (c *Codec) takeAcross(n int) []byte {
+	if c.Require(n >= 0 && n <= c.Left()); c.Bad {
+		return nil
+	}
+	b := append(make([]byte, 0, n), c.Data...)
+	for len(b) < n {
+		piece := c.More[0]
+		c.More[0], c.More = nil, c.More[1:]
+		used := min(n-len(b), len(piece))
+		b, c.Data = append(b, piece[:used]...), piece[used:]
+	}
+	return b
+}
+
+// Left returns how many bytes are still to be read.
+func (c *Codec) Left() int {
+	n := len(c.Data)
+	for _, piece := range c.More {
+		n += len(piece)
+	}
+	return n
 }
 
 // Put writes bytes without a length.
