@@ -214,6 +214,9 @@ func (b *Broker) watch(memory, disk uint64) {
 	if log, can := c.Log.(interface{ Filling() <-chan struct{} }); can {
 		monitor.DiskFilling = log.Filling()
 	}
+	if log, can := c.Log.(interface{ SnapshotRoom() uint64 }); can {
+		monitor.DiskKept = func() uint64 { return c.DiskReserve + log.SnapshotRoom() }
+	}
 	if log, can := c.Log.(interface{ FreeMemory() }); can {
 		monitor.FreeMemory = log.FreeMemory
 	}

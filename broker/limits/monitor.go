@@ -23,6 +23,8 @@ type Monitor struct {
 	// DiskFree returns the bytes free on the data directory's disk. Below DiskLimit the alarm is raised; 0: no limit.
 	DiskFree  func() (uint64, error)
 	DiskLimit uint64
+	// DiskKept returns how many bytes the broker needs for its own writes just now. It replaces a DiskLimit that is set and smaller. May be nil.
+	DiskKept func() uint64
 	// FreeDisk reclaims unused disk space. It is called at each check while the alarm is raised, and now and then while it is near. May be nil.
 	FreeDisk func()
 	// MemoryFilling and DiskFilling are signalled whenever the broker has put a few more megabytes there. It is then checked at once, so that
@@ -114,8 +116,12 @@ func (m *Monitor) checkDisk() {
 		return
 	}
 	free, err := m.DiskFree()
-	m.setAlarm(Disk, err, free < m.DiskLimit, free, m.DiskLimit)
-	m.left = max(free+1, m.DiskLimit) - m.DiskLimit
+	limit := m.DiskLimit
+	if m.DiskKept != nil {
+		limit = max(limit, m.DiskKept())
+	}
+	m.setAlarm(Disk, err, free < limit, free, limit)
+	m.left = max(free+1, limit) - limit
 }
 
 // NearShare sets the margin, 1/NearShare, within which a resource is near its alarm. The doctor warns of that.

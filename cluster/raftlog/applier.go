@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"fmt"
+	"io"
 	"sync"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -63,10 +64,16 @@ func (a *applier) startFrom(head *entries.Head) {
 	a.progress.applied.Store(head.Index)
 }
 
-// recountLive rebuilds the account of live bytes after a snapshot was restored.
-func (a *applier) recountLive(head *entries.Head) {
+// restore gives the machine the state of a snapshot, and rebuilds the account of live bytes.
+func (a *applier) restore(head *entries.Head) error {
+	c := counter{w: io.Discard}
+	if err := a.machine.Restore(io.TeeReader(a.entries.SnapshotReader(*head), &c)); err != nil {
+		return err
+	}
 	a.segments.Restore(head.Segments, func(visit func(oplog.Span)) { a.machine.Live(0, ^uint64(0), visit) })
+	a.coveredBy(head, c.n)
 	a.report()
+	return nil
 }
 
 // push submits committed entries; responses go to raft once they have been applied.

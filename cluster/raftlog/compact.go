@@ -3,7 +3,6 @@ package raftlog
 import (
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -61,28 +60,21 @@ type compaction struct {
 	// reported is the size of the group's entries as last reported to the host. Like the entries, it outlives the applier.
 	reported *atomic.Int64
 
+	notBefore    int64 // the clock's time until which a snapshot is put off; 0: the last one had room
+	liveMeasured int64 // live bytes when the state was last written, or measured by stateHasHalved
+
 	postponed postponement
 }
 
 // snapshotDue reports whether a snapshot is worth writing, because there is much to replay or to free.
 func (a *applier) snapshotDue() bool {
-	if a.compacting() {
-		return false
-	}
-	least := a.member.host.SnapshotBytes
-	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.muchHasDied() || a.cheapDue() || a.replayIsSlow()
+	return !a.compacting() && (a.muchToReplay() || a.muchHasDied() || a.cheapDue()) && !a.waitsForRoom()
 }
 
-// replayIsSlow reports whether a start would take long to apply the entries behind the snapshot. That is no reason to fill the disk: if
-// another snapshot might not fit, the time is counted anew.
-func (a *applier) replayIsSlow() bool {
-	if a.busyMs < max(replayMs, a.state/stateBytesPerMs) {
-		return false
-	}
-	if a.member.host.Store.Spare() <= uint64(2*a.state) {
-		a.busyMs = 0
-	}
-	return a.busyMs > 0
+// muchToReplay reports whether a start would have much to read, or take long to apply it.
+func (a *applier) muchToReplay() bool {
+	least := a.member.host.SnapshotBytes
+	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.busyMs >= max(replayMs, a.state/stateBytesPerMs)
 }
 
 // compacting reports whether a snapshot is being written or installed, or entries are being packed.
@@ -115,10 +107,7 @@ func (a *applier) slack() int64 {
 
 // FreeSpace makes all groups free the space that they would otherwise free later. Call it repeatedly while the disk is short of space. It does not block.
 func (h *Host) FreeSpace() {
-	h.mu.Lock()
-	members := slices.Collect(maps.Values(h.open))
-	h.mu.Unlock()
-	for _, m := range members {
+	for _, m := range h.openMembers() {
 		_ = m.Do(m.applier.freeSpace) // fails only if it is being closed
 	}
 	h.endStillStreams()
@@ -131,10 +120,7 @@ func (h *Host) Filling() <-chan struct{} { return h.Store.Filling() }
 // FreeMemory makes all groups drop the entries that exceed their bounds. A group keeps its newest entry, however large, until the next one,
 // which may never come while publishers are blocked. Call it repeatedly while memory is short. It does not block.
 func (h *Host) FreeMemory() {
-	h.mu.Lock()
-	members := slices.Collect(maps.Values(h.open))
-	h.mu.Unlock()
-	for _, m := range members {
+	for _, m := range h.openMembers() {
 		_ = m.Do(func() { // fails only if it is being closed
 			m.applier.cache.trim()
 			m.worker.call(func() { m.log.trim(0) })
@@ -150,8 +136,8 @@ func (a *applier) freeSpace() {
 		dead -= a.deadLeft
 	}
 	switch {
-	case a.compacting():
-	case dead >= cheapBytes && (a.snapshotIsCurrent() || dead >= a.state):
+	case a.compacting(), a.waitsForRoom():
+	case dead >= cheapBytes && (a.snapshotIsCurrent() || dead >= a.state), a.stateHasHalved():
 		a.short = true
 		a.compactNow()
 	case a.bare:
@@ -175,12 +161,20 @@ func (a *applier) compactAgain(dead int64) {
 	a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
 }
 
-// snapshot writes the machine's state, and compacts what it covers once it is on the disk.
+// snapshot writes the machine's state, and compacts what it covers once it is on the disk. Without room for it, what the old one covers is compacted.
 func (a *applier) snapshot(done func()) {
 	if done == nil {
 		done = func() {}
 	}
 	if a.index == a.base || a.installing || a.snapshotIsCurrent() {
+		done()
+		return
+	}
+	reserved, fits := a.reserveRoom()
+	if !fits {
+		if a.head != nil && !a.ending {
+			a.compactAgain(a.deadLeft)
+		}
 		done()
 		return
 	}
@@ -197,13 +191,21 @@ func (a *applier) snapshot(done func()) {
 		a.member.host.Fatal(fmt.Errorf("group %d: snapshot at %d: %w", a.member.group, a.index, err))
 		return
 	}
-	a.head, a.since, a.busyMs = head, 0, 0
-	a.state, a.writing, a.deadSeen = size, true, a.segments.Dead()
+	a.coveredBy(head, size)
+	a.writing, a.deadSeen = true, a.segments.Dead()
 	held := a.updateRetention()
 	a.member.host.Store.Commit(b, func() {
+		a.member.host.copying.Add(-reserved)
 		a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
 		done()
 	})
+}
+
+// coveredBy records that the machine's state is that of a snapshot of this size.
+func (a *applier) coveredBy(head *entries.Head, size int64) {
+	a.head, a.state, a.liveMeasured = head, size, a.segments.Live
+	a.since, a.busyMs, a.notBefore = 0, 0, 0
+	a.progress.state.Store(size)
 }
 
 // renewSnapshot forces a snapshot after the next entry, and proposes an empty entry: the group may be idle, and a snapshot is never
@@ -219,7 +221,7 @@ func (m *member) renewSnapshot() {
 
 // snapshotWanted takes a snapshot for a follower that cannot use the newest one. Raft asks for it again.
 func (a *applier) snapshotWanted() {
-	if !a.writing && !a.packing {
+	if !a.writing && !a.packing && !a.waitsForRoom() {
 		a.snapshot(nil)
 	}
 }
@@ -247,17 +249,6 @@ func (m *member) snapshotWritten(head *entries.Head, held retention) {
 		a.writing = false
 		a.compact(upTo)
 	})
-}
-
-// counter counts the bytes written through it.
-type counter struct {
-	w io.Writer
-	n int64
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	c.n += int64(len(p))
-	return c.w.Write(p)
 }
 
 // compact removes the entries up to index that have no live bytes, and begins to pack the sparse ones.

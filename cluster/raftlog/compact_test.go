@@ -247,11 +247,10 @@ func TestNothingIsRemovedThatRaftStillReads(t *testing.T) {
 	}
 }
 
-// laborious is a machine that takes time for each entry, however short, and has a state of a given size.
+// laborious is a machine that takes time for each entry, however short.
 type laborious struct {
 	burstLog
-	clock     *atomic.Int64
-	snapshots int
+	clock *atomic.Int64
 }
 
 const labourMs = replayMs / 10
@@ -261,37 +260,22 @@ func (m *laborious) Apply(list []oplog.Entry) {
 	m.burstLog.Apply(list)
 }
 
-func (m *laborious) Snapshot(w io.Writer) error {
-	m.snapshots++
-	return m.burstLog.Snapshot(w)
-}
-
-// TestAStartHasLittleWorkToRepeat, though all of it is in a few bytes of log. A large state is written less often, and not onto a full disk.
+// TestAStartHasLittleWorkToRepeat, though all of it is in a few bytes of log. A large state is written less often.
 func TestAStartHasLittleWorkToRepeat(t *testing.T) {
-	for name, c := range map[string]struct {
-		state, free uint64
-		want        int
-	}{
-		"a small state": {1, 1 << 30, 5},
-		"a large state": {2 * replayMs * stateBytesPerMs, 1 << 30, 3},
-		"a full disk":   {1, 1 << 20, 0},
-	} {
+	for state, want := range map[int]int{1: 5, 2 * replayMs * stateBytesPerMs: 3} {
 		synctest.Test(t, func(t *testing.T) {
-			disk := &smallDisk{FS: vfs.NewMem()}
-			disk.free.Store(1 << 30)
-			n := start(t, disk, Options{})
+			n := start(t, vfs.NewMem(), Options{})
 			defer n.stop()
-			m := &laborious{applied: make(chan struct{}, 1), state: make([]byte, c.state), clock: &n.now}
+			m := &laborious{applied: make(chan struct{}, 1), state: make([]byte, state), clock: &n.now}
 			m.log = n.open(1, m)
-			disk.free.Store(c.free)
 			for range 5 * replayMs / labourMs {
 				n.now.Add(replayMs) // idle
 				must(t, m.log.Propose(oplog.Batch{Data: []byte{0}}))
 				<-m.applied
 				synctest.Wait()
 			}
-			if m.snapshots != c.want {
-				t.Errorf("%s: %d snapshots, want %d", name, m.snapshots, c.want)
+			if m.written != want*state {
+				t.Errorf("%d snapshots of %d bytes, want %d", m.written/state, state, want)
 			}
 		})
 	}

@@ -79,7 +79,7 @@ type Host struct {
 	held  atomic.Int64 // size of the entries of all groups, as reported
 	parts sync.Map     // of held, by group: see heldBy
 
-	copying  atomic.Int64 // bytes that rounds of packing are about to write
+	copying  atomic.Int64 // bytes that snapshots and rounds of packing are about to write
 	outflows sync.Map     // of *outflow, by node
 }
 

@@ -122,10 +122,9 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 	m.entries, m.log.damaged = m.log.entries, m.damaged
 	m.applier = newApplier(m, machine)
 	if head := m.log.head; head != nil {
-		if err := machine.Restore(m.entries.SnapshotReader(*head)); err != nil {
+		if err := m.applier.restore(head); err != nil {
 			return nil, err
 		}
-		m.applier.recountLive(head)
 	}
 	if err := m.log.check(); err != nil {
 		return nil, err

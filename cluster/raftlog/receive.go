@@ -216,15 +216,14 @@ func (a *applier) install(in *incoming) {
 	a.entries = old.InGeneration(head.Generation)
 	conf, err := parseConf(head.Conf)
 	if err == nil {
-		err = a.machine.Restore(a.entries.SnapshotReader(*head))
+		a.conf, a.compaction = conf, compaction{ending: a.ending, base: a.base, reported: a.reported, postponed: a.postponed}
+		err = a.restore(head)
 	}
 	if err != nil {
 		a.member.host.Fatal(fmt.Errorf("group %d: what another member has sent cannot be restored: %w", a.member.group, err))
 		return
 	}
-	a.conf, a.compaction = conf, compaction{ending: a.ending, base: a.base, reported: a.reported, postponed: a.postponed}
 	a.startFrom(head)
-	a.recountLive(head)
 	a.member.host.discard(old)
 	in.done <- nil
 }

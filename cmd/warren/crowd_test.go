@@ -71,6 +71,37 @@ func TestACrowdDoesNotOutrunTheMemoryAlarm(t *testing.T) {
 	}
 }
 
+// growStateUntilBlocked publishes to all subscribers until an alarm lasts. Messages of different sizes each take a place in each queue.
+func (p *process) growStateUntilBlocked() {
+	p.t.Helper()
+	ch := p.channel()
+	for i := range subscribers {
+		_, err := ch.QueueDeclare(subscriber(i), true, false, false, true, nil)
+		must(p.t, err)
+		must(p.t, ch.QueueBind(subscriber(i), "", "amq.fanout", true, nil))
+	}
+	go func() {
+		for size := 0; ch.Publish("amq.fanout", "", false, false, amqp.Publishing{Body: make([]byte, size%100)}) == nil; size++ {
+			continue
+		}
+	}()
+	lastClear := time.Now() // the first alarms end as soon as garbage is freed
+	within(p.t, 3*time.Minute, "an alarm lasts", func() bool {
+		if said := p.stderr.String(); said != "" {
+			p.t.Fatal("the broker has ended: ", said)
+		}
+		if !p.blocksPublishers() {
+			lastClear = time.Now()
+		}
+		return time.Since(lastClear) > 5*time.Second
+	})
+}
+
+func (p *process) blocksPublishers() bool {
+	said := p.stdout.String()
+	return strings.Count(said, "alarm raised") > strings.Count(said, "alarm cleared")
+}
+
 // TestAFullBrokerStartsInTheMemoryThatItHad: a container that has filled its budget would otherwise be killed at every start.
 func TestAFullBrokerStartsInTheMemoryThatItHad(t *testing.T) {
 	if testing.Short() || len(buildFlags) > 0 {
@@ -78,24 +109,7 @@ func TestAFullBrokerStartsInTheMemoryThatItHad(t *testing.T) {
 	}
 	dir, args := t.TempDir(), []string{"--data-dir", "data", "--total-memory-available-override-value", "512MiB"}
 	p := run(t, dir, args...)
-	ch := p.channel()
-	for i := range 400 {
-		_, err := ch.QueueDeclare(subscriber(i), true, false, false, true, nil)
-		must(t, err)
-		must(t, ch.QueueBind(subscriber(i), "", "amq.fanout", true, nil))
-	}
-	go func() { // messages of different sizes each take a place in the memory of each queue
-		for size := 0; ch.Publish("amq.fanout", "", false, false, amqp.Publishing{Body: make([]byte, size%100)}) == nil; size++ {
-			continue
-		}
-	}()
-	lastClear := time.Now() // the first alarms end with the next garbage collection
-	within(t, 3*time.Minute, "the alarm lasts", func() bool {
-		if said := p.stdout.String(); strings.Count(said, "alarm raised") == strings.Count(said, "alarm cleared") {
-			lastClear = time.Now()
-		}
-		return time.Since(lastClear) > 5*time.Second
-	})
+	p.growStateUntilBlocked()
 	ran := p.peak()
 	p.stop()
 	started := run(t, dir, args...).peak()

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/broker/limits"
 )
 
 // TestAFullDisk: before the disk is full, publishers are told and held back; consumers and acknowledgements go on; once
@@ -135,6 +137,37 @@ func TestTheAlarmComesBeforeTheEnd(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestSnapshotsDoNotFillTheDisk, though the queues' state is larger than their messages and than the store's reserve. The broker stops and
+// starts during the alarm, also after something else has taken the room that was left for them, and purges end the alarm.
+func TestSnapshotsDoNotFillTheDisk(t *testing.T) {
+	if testing.Short() || len(buildFlags) > 0 {
+		t.Skip("it takes tens of millions of messages, and too long with the race detector")
+	}
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=400m"); err != nil {
+		t.Skipf("a file system cannot be mounted here: %v", err)
+	}
+	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+	args := []string{"--data-dir", filepath.Join(dir, "data")}
+	p := run(t, t.TempDir(), args...)
+	p.growStateUntilBlocked()
+	p.stop()
+	free, _, err := limits.DiskSpace(dir)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, "other"), make([]byte, free-min(free, 40<<20)), 0o600))
+	run(t, t.TempDir(), args...).stop()
+	p = run(t, t.TempDir(), args...)
+	defer p.kill()
+	eventually(t, "the alarm is raised", p.blocksPublishers)
+	ch := p.channel()
+	for i := range subscribers {
+		if n, err := ch.QueuePurge(subscriber(i), false); err != nil || n == 0 {
+			t.Fatalf("%d messages: %v; the broker said %s", n, err, p.stderr.String())
+		}
+	}
+	eventually(t, "the alarm ends", func() bool { return !p.blocksPublishers() })
 }
 
 // TestADiskThatIsReallyFull ends the broker with one line; with room again, it starts, and has all that was confirmed.

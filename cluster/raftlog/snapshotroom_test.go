@@ -1,0 +1,97 @@
+package raftlog
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const largeState = 8 << 20
+
+// newLargeState returns a backlog whose snapshot has largeState bytes, and its disk.
+func newLargeState(t *testing.T, count int) (*bursts, *smallDisk) {
+	t.Helper()
+	disk := &smallDisk{FS: vfs.NewMem()}
+	disk.free.Store(4 * ampleRoom)
+	b := &bursts{t: t, node: start(t, disk, neverDue)}
+	t.Cleanup(b.node.stop)
+	b.burstLog = b.node.backlog(t, count)
+	b.applier = b.log.(*member).applier
+	b.do(func() {
+		b.state = make([]byte, largeState)
+		b.applier.snapshot(nil)
+	})
+	return b, disk
+}
+
+// TestASnapshotThatDoesNotFitIsPutOff until there is room. Meanwhile the entries that the old one covers are freed.
+func TestASnapshotThatDoesNotFitIsPutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, disk := newLargeState(t, 48)
+		old, held := b.applier.head, b.node.host.HeldBytes()
+		disk.free.Store(largeState)
+		b.keep(none)
+		if b.do(b.applier.freeSpace); b.applier.head != old || b.node.host.HeldBytes() > held/16 {
+			t.Fatalf("written: %v; %d of %d dead bytes stay", b.applier.head != old, b.node.host.HeldBytes(), held)
+		}
+		measured := b.written
+		if b.do(b.applier.snapshotWanted); b.written > measured {
+			t.Error("the state is measured again at once")
+		}
+		disk.free.Store(ampleRoom)
+		b.node.now.Add(retryMs)
+		if b.do(b.applier.snapshotWanted); b.applier.head == old || b.node.host.copying.Load() != 0 {
+			t.Errorf("written: %v; %d bytes stay reserved", b.applier.head != old, b.node.host.copying.Load())
+		}
+	})
+}
+
+func TestAStopWritesNoSnapshotThatDoesNotFit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, disk := newLargeState(t, 1)
+		old := b.applier.head
+		disk.free.Store(largeState)
+		b.publish(t, 1)
+		if must(t, b.log.Close()); b.applier.head != old {
+			t.Error("it is written")
+		}
+	})
+}
+
+// TestALargeSnapshotOfFewBytesIsFreedWithThem, if the state has shrunk too.
+func TestALargeSnapshotOfFewBytesIsFreedWithThem(t *testing.T) {
+	for _, left := range []int{largeState / 4, largeState * 3 / 4} {
+		synctest.Test(t, func(t *testing.T) {
+			b, _ := newLargeState(t, 1)
+			old := b.applier.head
+			b.do(func() { b.state = b.state[:left] })
+			b.keep(none)
+			if b.do(b.applier.freeSpace); (b.applier.head != old) != (left < largeState/2) {
+				t.Errorf("%d bytes of the state are left, and it is written: %v", left, b.applier.head != old)
+			}
+			measured := b.written
+			if b.do(b.applier.freeSpace); b.written > measured {
+				t.Errorf("%d bytes of the state are left, and it is measured again", left)
+			}
+		})
+	}
+}
+
+// TestTheRoomForASnapshotIsKnownAtAStart: the alarm must not end because the broker was restarted.
+func TestTheRoomForASnapshotIsKnownAtAStart(t *testing.T) {
+	const size = 100_000
+	fs := vfs.NewMem()
+	n := start(t, fs, Options{})
+	m := n.notes(1)
+	propose(t, m.log, 1, 1, strings.Repeat("x", size))
+	m.wait(1)
+	n.stop()
+	n = start(t, fs, Options{})
+	defer n.stop()
+	n.notes(1)
+	if room := n.host.SnapshotRoom(); room < 3*size || room > 4*size {
+		t.Errorf("%d bytes for a state of %d", room, size)
+	}
+}
