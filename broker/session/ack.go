@@ -233,7 +233,7 @@ func (w *writer) recoverChannel(number uint16) {
 
 // limitChannel sets the prefetch limit that all consumers of a channel share.
 func (w *writer) limitChannel(number uint16, limit uint16) {
-	if o := w.channel(number); o != nil && !o.closed {
+	if o := w.channel(number); o != nil && !o.closed && o.limit != limit {
 		o.limit = limit
 		for _, c := range o.consumers {
 			if c.queueType != stats.Classic {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker"
@@ -118,4 +120,28 @@ func TestEachRequestTakesOneSync(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestAPrefetchForNewConsumersWritesNothing: clients set one before each consumer, and may have thousands on a channel.
+func TestAPrefetchForNewConsumersWritesNothing(t *testing.T) {
+	b, stop := startWithStore(t, "data", vfs.NewMem(), broker.Config{Listen: "127.0.0.1:0", Clock: nowMs, Groups: 1})
+	defer stop()
+	conn, err := amqp.Dial("amqp://guest:guest@" + b.Addr().String())
+	must(t, err)
+	defer conn.Close()
+	ch, err := conn.Channel()
+	must(t, err)
+	_, err = ch.QueueDeclare("q", true, false, false, false, nil)
+	must(t, err)
+	var written []uint64
+	for i := range 100 {
+		before := b.host.Progress()[0].Bytes
+		must(t, ch.Qos(1+i, 0, false))
+		_, err := ch.Consume("q", "", false, false, false, false, nil)
+		must(t, err)
+		written = append(written, b.host.Progress()[0].Bytes-before)
+	}
+	if early, late := slices.Max(written[:10]), slices.Min(written[90:]); late > early {
+		t.Errorf("the first consumers took up to %d bytes of the log each, the last at least %d", early, late)
+	}
 }
