@@ -21,7 +21,7 @@ const (
 	sinceMax = 16
 	// Few bytes can be much work, as when they go to thousands of queues. So a snapshot is also due when the entries behind the last one took
 	// replayMs to apply, and a millisecond for every stateBytesPerMs of it: about as long as a start needs to read it.
-	replayMs        = 1000
+	replayMs        = 3000
 	stateBytesPerMs = 20 << 10
 	// liveShare: dead bytes are tolerated up to 1/liveShare of the live ones.
 	liveShare = 12

@@ -262,20 +262,21 @@ func (m *laborious) Apply(list []oplog.Entry) {
 
 // TestAStartHasLittleWorkToRepeat, though all of it is in a few bytes of log. A large state is written less often.
 func TestAStartHasLittleWorkToRepeat(t *testing.T) {
-	for state, want := range map[int]int{1: 5, 2 * replayMs * stateBytesPerMs: 3} {
+	for state, want := range map[int64]int{1: 6, 2 * replayMs * stateBytesPerMs: 3} {
 		synctest.Test(t, func(t *testing.T) {
 			n := start(t, vfs.NewMem(), Options{})
 			defer n.stop()
-			m := &laborious{applied: make(chan struct{}, 1), state: make([]byte, state), clock: &n.now}
+			m := &laborious{applied: make(chan struct{}, 1), state: []byte{0}, clock: &n.now}
 			m.log = n.open(1, m)
-			for range 5 * replayMs / labourMs {
+			for range 6 * replayMs / labourMs {
+				on(t, m.log, func() { m.log.(*member).applier.state = state })
 				n.now.Add(replayMs) // idle
 				must(t, m.log.Propose(oplog.Batch{Data: []byte{0}}))
 				<-m.applied
 				synctest.Wait()
 			}
-			if m.written != want*state {
-				t.Errorf("%d snapshots of %d bytes, want %d", m.written/state, state, want)
+			if m.written != want {
+				t.Errorf("%d snapshots of %d bytes, want %d", m.written, state, want)
 			}
 		})
 	}
