@@ -84,7 +84,10 @@ func (a *applier) compacting() bool { return a.writing || a.packing || a.install
 func (a *applier) snapshotIsCurrent() bool { return a.head != nil && a.head.Index == a.index }
 
 // muchHasDied reports whether the group holds too many dead bytes, and more than the snapshot would take that frees them.
-func (a *applier) muchHasDied() bool { return a.segments.Dead() >= a.deadLeft+max(a.slack(), a.state) }
+func (a *applier) muchHasDied() bool {
+	slack := a.slack()
+	return a.segments.Dead() >= a.deadLeft+max(slack, a.state) || a.stateHasHalved(max(slack, 2*cheapBytes))
+}
 
 func (a *applier) cheapDue() bool {
 	size := a.state + segmentSize*int64(a.segments.Len())
@@ -137,7 +140,7 @@ func (a *applier) freeSpace() {
 	}
 	switch {
 	case a.compacting(), a.waitsForRoom():
-	case dead >= cheapBytes && (a.snapshotIsCurrent() || dead >= a.state), a.stateHasHalved():
+	case dead >= cheapBytes && (a.snapshotIsCurrent() || dead >= a.state), a.stateHasHalved(2 * cheapBytes):
 		a.short = true
 		a.compactNow()
 	case a.bare:

@@ -66,11 +66,14 @@ func (a *applier) measureState() int64 {
 // waitsForRoom reports whether a snapshot has just been put off.
 func (a *applier) waitsForRoom() bool { return a.notBefore != 0 && a.member.host.Clock() < a.notBefore }
 
-// stateHasHalved reports whether a snapshot would free more than it takes by replacing the old one. With a fanout, that can be larger than
-// all entries. The state is measured only when the live bytes have halved.
-func (a *applier) stateHasHalved() bool {
-	if a.state > 2*cheapBytes && a.segments.Live < a.liveMeasured/2 {
-		a.liveMeasured = a.segments.Live
+// stateHasHalved reports whether the snapshot has more than least bytes, and another would free more than it takes by replacing it. With a
+// fanout it can be larger than all entries. The state is measured only when enough messages have gone for that.
+func (a *applier) stateHasHalved(least int64) bool {
+	if a.state <= least {
+		return false
+	}
+	if live := a.segments.Live; live < min(a.liveMeasured/2, a.liveMeasured-a.state) {
+		a.liveMeasured = live
 		a.measureState()
 	}
 	return a.progress.state.Load() < a.state/2

@@ -60,20 +60,34 @@ func TestAStopWritesNoSnapshotThatDoesNotFit(t *testing.T) {
 	})
 }
 
-// TestALargeSnapshotOfFewBytesIsFreedWithThem, if the state has shrunk too.
+// TestALargeSnapshotOfFewBytesIsFreedWithThem, if the state has shrunk too, and if the disk is short of space or tolerates less garbage.
 func TestALargeSnapshotOfFewBytesIsFreedWithThem(t *testing.T) {
-	for _, left := range []int{largeState / 4, largeState * 3 / 4} {
+	const copies = 4 * largeState // of the first message, in other queues
+	for name, c := range map[string]struct {
+		left, tolerated int64
+		short, written  bool
+	}{
+		"short of space":    {largeState / 4, 1 << 30, true, true},
+		"much is tolerated": {largeState / 4, 1 << 30, false, false},
+		"less is tolerated": {largeState / 4, largeState / 2, false, true},
+		"most is left":      {largeState * 3 / 4, largeState / 2, true, false},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, _ := newLargeState(t, 1)
+			b.do(func() { b.log.Account(b.messages[0].Index, copies) })
+			b.publish(t, 1)
+			b.do(func() { b.applier.snapshot(nil) })
 			old := b.applier.head
-			b.do(func() { b.state = b.state[:left] })
-			b.keep(none)
-			if b.do(b.applier.freeSpace); (b.applier.head != old) != (left < largeState/2) {
-				t.Errorf("%d bytes of the state are left, and it is written: %v", left, b.applier.head != old)
+			b.do(func() {
+				b.state, b.node.host.GarbageBytes = b.state[:c.left], c.tolerated
+				b.log.Account(b.messages[0].Index, -copies)
+			})
+			if b.keep(none); c.short {
+				b.do(b.applier.freeSpace)
 			}
 			measured := b.written
-			if b.do(b.applier.freeSpace); b.written > measured {
-				t.Errorf("%d bytes of the state are left, and it is measured again", left)
+			if b.keep(none); (b.applier.head != old) != c.written || b.written > measured {
+				t.Errorf("%s: written: %v; measured again: %v", name, b.applier.head != old, b.written > measured)
 			}
 		})
 	}
