@@ -60,6 +60,7 @@ type compaction struct {
 	// reported is the size of the group's entries as last reported to the host. Like the entries, it outlives the applier.
 	reported *atomic.Int64
 
+	leastGain    int64 // dead bytes that are worth a snapshot: state, or 0 if the last one was restored, and its compaction may be missing
 	notBefore    int64 // the clock's time until which a snapshot is put off; 0: the last one had room
 	liveMeasured int64 // live bytes when the state was last written, or measured by stateHasHalved
 
@@ -86,7 +87,7 @@ func (a *applier) snapshotIsCurrent() bool { return a.head != nil && a.head.Inde
 // muchHasDied reports whether the group holds too many dead bytes, and more than the snapshot would take that frees them.
 func (a *applier) muchHasDied() bool {
 	slack := a.slack()
-	return a.segments.Dead() >= a.deadLeft+max(slack, a.state) || a.stateHasHalved(max(slack, 2*cheapBytes))
+	return a.segments.Dead() >= a.deadLeft+max(slack, a.leastGain) || a.stateHasHalved(max(slack, 2*cheapBytes))
 }
 
 func (a *applier) cheapDue() bool {
@@ -140,7 +141,7 @@ func (a *applier) freeSpace() {
 	}
 	switch {
 	case a.compacting(), a.waitsForRoom():
-	case dead >= cheapBytes && (a.snapshotIsCurrent() || dead >= a.state), a.stateHasHalved(2 * cheapBytes):
+	case dead >= cheapBytes && (a.snapshotIsCurrent() || dead >= a.leastGain), a.stateHasHalved(2 * cheapBytes):
 		a.short = true
 		a.compactNow()
 	case a.bare:
@@ -195,7 +196,7 @@ func (a *applier) snapshot(done func()) {
 		return
 	}
 	a.coveredBy(head, size)
-	a.writing, a.deadSeen = true, a.segments.Dead()
+	a.writing, a.deadSeen, a.leastGain = true, a.segments.Dead(), size
 	held := a.updateRetention()
 	a.member.host.Store.Commit(b, func() {
 		a.member.host.copying.Add(-reserved)

@@ -269,7 +269,11 @@ func TestAStartHasLittleWorkToRepeat(t *testing.T) {
 			m := &laborious{applied: make(chan struct{}, 1), state: []byte{0}, clock: &n.now}
 			m.log = n.open(1, m)
 			for range 6 * replayMs / labourMs {
-				on(t, m.log, func() { m.log.(*member).applier.state = state })
+				on(t, m.log, func() {
+					a := m.log.(*member).applier
+					a.state = state
+					a.progress.state.Store(state)
+				})
 				n.now.Add(replayMs) // idle
 				must(t, m.log.Propose(oplog.Batch{Data: []byte{0}}))
 				<-m.applied

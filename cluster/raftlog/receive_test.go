@@ -184,7 +184,7 @@ func TestAReceivedCopyIsFreedLikeAnyOther(t *testing.T) {
 	applier.deadLeft, applier.bare, a.host.GarbageBytes = 1<<30, true, 1
 	must(t, p.stage.carryStream(1, 3, 1<<30))
 	a.machine.Live(0, applier.index+1, func(s oplog.Span) { a.member.Account(s.Index, -int64(s.Length)) })
-	if applier.state = 0; !applier.snapshotDue() { // this machine's state is larger than its entries, and would not be written to free them
+	if !applier.snapshotDue() {
 		t.Errorf("%d bytes stay, and none of them live", applier.segments.Bytes)
 	}
 }
