@@ -206,16 +206,13 @@ func (b *Broker) watch(memory, disk uint64) {
 	b.rooms.own.Store(anyRoom) // until it is measured
 	monitor := &limits.Monitor{
 		Alarms: &b.alarms, Memory: limits.ResidentMemory, MemoryLimit: memory, Relieve: debug.FreeOSMemory, Spare: limits.Heap, DiskLimit: disk,
-		MemoryFilling: b.inMemory.Stepped(), DiskFree: b.checkDisk, Logger: *c.Logger,
+		MemoryFilling: b.inMemory.Stepped(), DiskFree: b.checkDisk, DiskKept: b.diskKept, Logger: *c.Logger,
 	}
 	if log, can := c.Log.(interface{ FreeSpace() }); can {
 		monitor.FreeDisk = log.FreeSpace
 	}
 	if log, can := c.Log.(interface{ Filling() <-chan struct{} }); can {
 		monitor.DiskFilling = log.Filling()
-	}
-	if log, can := c.Log.(interface{ SnapshotRoom() uint64 }); can {
-		monitor.DiskKept = func() uint64 { return c.DiskReserve + log.SnapshotRoom() }
 	}
 	if log, can := c.Log.(interface{ FreeMemory() }); can {
 		monitor.FreeMemory = log.FreeMemory

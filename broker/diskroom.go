@@ -87,6 +87,23 @@ func (b *Broker) measureDisk() (free, room uint64, err error) {
 	return free, free - min(free, reserve, max(limit, reserve)/2), nil
 }
 
+// diskKept returns how many bytes the log needs for its own writes while publishers are blocked.
+func (b *Broker) diskKept() uint64 {
+	if log, can := b.config.Log.(interface{ SnapshotRoom() uint64 }); can {
+		return b.config.DiskReserve + log.SnapshotRoom()
+	}
+	return b.config.DiskReserve
+}
+
+// DiskAlarmLimit returns the free bytes below which publishers are blocked just now: DiskFreeLimit, or more if the log needs more.
+// It is 0 if there is no limit.
+func (b *Broker) DiskAlarmLimit() uint64 {
+	if _, disk := b.limits(); disk > 0 {
+		return max(disk, b.diskKept())
+	}
+	return 0
+}
+
 // checkDisk returns the free bytes to the monitor, and during the alarm reports the room that they leave.
 func (b *Broker) checkDisk() (uint64, error) {
 	free, room, err := b.measureDisk()

@@ -25,7 +25,7 @@ func (b *Broker) makeHTTP() {
 		Broker: cluster.Broker{
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
 			Nodes: b.nodes(), Groups: b.groups.listLed, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,
-			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.redeclare, Listeners: b.shownListeners, Limits: b.limits,
+			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.redeclare, Listeners: b.shownListeners, Limits: b.limits, DiskAlarmLimit: b.DiskAlarmLimit,
 			MessageMax: func() uint64 { return b.env.Load().MaxMessageSize }, FrameMax: func() uint32 { return b.env.Load().FrameMax },
 			Stalled: c.Stalled, Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{
@@ -79,7 +79,8 @@ func (b *Broker) startMetrics(ctx context.Context) error {
 	b.metrics = metrics.New(metrics.Options{
 		Catalog: b.editor.Catalog, Registry: b.registry, Alarms: &b.alarms, Groups: b.groups.listLed, Authority: b.env.Load().Authority,
 		Storage: c.Storage, Settings: c.MetricsSettings, Logger: c.area("default"),
-		Limits: b.limits, Ways: b.routeStatuses(), Keys: b.keys, Usage: b.totals(), Unreachable: b.unreachable, AwaitThaw: b.nodes().AwaitThaw,
+		DiskAlarmLimit: b.DiskAlarmLimit,
+		Limits:         b.limits, Ways: b.routeStatuses(), Keys: b.keys, Usage: b.totals(), Unreachable: b.unreachable, AwaitThaw: b.nodes().AwaitThaw,
 		Identity: metrics.Identity{
 			Node: c.NodeName, Cluster: c.ClusterName, Version: c.Session.Version, Own: c.OwnVersion, DataDir: c.DataDir, Started: time.Now(),
 		},

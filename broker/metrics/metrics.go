@@ -60,6 +60,8 @@ type Options struct {
 	Identity
 	// Limits returns how much memory may be used and how much disk must be free, in bytes; 0: no limit.
 	Limits func() (memory, disk uint64)
+	// DiskAlarmLimit returns the free disk space below which publishers are blocked just now. It can be more than Limits says. Nil: it is not shown.
+	DiskAlarmLimit func() uint64
 	// AwaitThaw waits until a node that was frozen knows which groups it still leads. Nil: it always does.
 	AwaitThaw func(context.Context)
 	Logger    zerolog.Logger

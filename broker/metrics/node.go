@@ -61,7 +61,7 @@ func (s *Server) bounds() []number {
 	return []number{
 		{"process_max_fds", gauge, "Limit of open file descriptors", float64(limits.OpenFilesMax())},
 		{"resident_memory_limit_bytes", gauge, "Memory at which publishers are blocked", float64(memory)},
-		{"disk_space_available_limit_bytes", gauge, "Free disk space below which publishers are blocked", float64(disk)},
+		{"disk_space_available_limit_bytes", gauge, "The setting disk_free_limit", float64(disk)},
 		{"erlang_uptime_seconds", gauge, "Time since the node started", time.Since(s.Started).Seconds()},
 	}
 }
@@ -230,6 +230,9 @@ func (s *Server) own(p *page) {
 	s.sealed(p)
 	if s.Storage == nil {
 		return
+	}
+	if s.DiskAlarmLimit != nil {
+		p.numbers("warren_", []number{{"disk_alarm_limit_bytes", gauge, "Free disk space below which publishers are blocked", float64(s.DiskAlarmLimit())}})
 	}
 	u := s.Storage()
 	p.numbers("warren_store_", []number{

@@ -11,7 +11,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// metric adds up the series of one of RabbitMQ's metrics over the nodes.
+// metric adds up the series of a metric over the nodes. RabbitMQ's are named without their prefix.
 func metric(t *testing.T, name string, nodes ...*process) (sum int) {
 	t.Helper()
 	for _, p := range nodes {
@@ -25,7 +25,7 @@ func metric(t *testing.T, name string, nodes ...*process) (sum int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, series := range regexp.MustCompile(`(?m)^rabbitmq_`+name+`(?:\{.*\})? (\d+)$`).FindAllSubmatch(page, -1) {
+		for _, series := range regexp.MustCompile(`(?m)^(?:rabbitmq_)?`+name+`(?:\{.*\})? (\d+)$`).FindAllSubmatch(page, -1) {
 			n, _ := strconv.Atoi(string(series[1]))
 			sum += n
 		}

@@ -16,19 +16,21 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 )
 
+// mountDisk mounts a file system with these options of tmpfs for the length of the test, or skips it.
+func mountDisk(t *testing.T, dir, options string) {
+	t.Helper()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, options); err != nil {
+		t.Skipf("a file system cannot be mounted here: %v", err)
+	}
+	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+}
+
 // TestAFullDisk: before the disk is full, publishers are told and held back; consumers and acknowledgements go on; once
 // there is room, publishing goes on by itself within 5 seconds.
 func TestAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	const size = 256 << 20
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256m"); err != nil {
-		t.Skipf("a file system cannot be mounted here: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
-	})
+	mountDisk(t, dir, "size=256m")
 	t.Setenv("WARREN_DISK_FREE_LIMIT_ABSOLUTE", "128MB")
 	p := run(t, t.TempDir(), "--data-dir", filepath.Join(dir, "data"))
 	t.Cleanup(p.kill)
@@ -102,14 +104,7 @@ func TestTheAlarmComesBeforeTheEnd(t *testing.T) {
 	for _, size := range sizes {
 		t.Run(size, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
-				t.Skipf("a file system cannot be mounted here: %v", err)
-			}
-			t.Cleanup(func() {
-				if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
-					t.Error(err)
-				}
-			})
+			mountDisk(t, dir, "size="+size)
 			p := run(t, t.TempDir(), "--data-dir", filepath.Join(dir, "data"))
 			defer p.kill() // before the connections, which it holds back
 			for range 4 {
@@ -146,10 +141,7 @@ func TestSnapshotsDoNotFillTheDisk(t *testing.T) {
 		t.Skip("it takes tens of millions of messages, and too long with the race detector")
 	}
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=400m"); err != nil {
-		t.Skipf("a file system cannot be mounted here: %v", err)
-	}
-	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+	mountDisk(t, dir, "size=400m")
 	args := []string{"--data-dir", filepath.Join(dir, "data")}
 	p := run(t, t.TempDir(), args...)
 	p.growStateUntilBlocked()
@@ -173,14 +165,7 @@ func TestSnapshotsDoNotFillTheDisk(t *testing.T) {
 // TestADiskThatIsReallyFull ends the broker with one line; with room again, it starts, and has all that was confirmed.
 func TestADiskThatIsReallyFull(t *testing.T) {
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=48m"); err != nil {
-		t.Skipf("a file system cannot be mounted here: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
-	})
+	mountDisk(t, dir, "size=48m")
 	t.Setenv("WARREN_DISK_FREE_LIMIT_ABSOLUTE", "0")
 	data := filepath.Join(dir, "data")
 	p := run(t, t.TempDir(), "--data-dir", data)
@@ -211,4 +196,30 @@ func TestADiskThatIsReallyFull(t *testing.T) {
 		t.Errorf("%d messages of %d", len(got), confirmed)
 	}
 	p.stop()
+}
+
+// TestAllWarningsGoByTheLimitInForce, which is what the broker needs for itself if disk_free_limit is less.
+func TestAllWarningsGoByTheLimitInForce(t *testing.T) {
+	dir := t.TempDir()
+	mountDisk(t, dir, "size=256m")
+	const inForce = 20 << 20 // five write buffers of 4 MiB
+	data := filepath.Join(dir, "data")
+	p := run(t, t.TempDir(), "--data-dir", data, "--disk-free-limit-absolute", "1MB", "--metrics-listen", "127.0.0.1:0")
+	if got := metric(t, "warren_disk_alarm_limit_bytes", p); got != inForce {
+		t.Errorf("the metric says %d, want %d", got, inForce)
+	}
+	if got := metric(t, "disk_space_available_limit_bytes", p); got != 1e6 {
+		t.Errorf("RabbitMQ's metric says %d, want the setting", got)
+	}
+	free, _, err := limits.DiskSpace(dir)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, "other"), make([]byte, free-inForce-inForce/8), 0o600))
+	if _, said := p.ask("/warren/doctor"); !strings.Contains(said, "is near an alarm: disk") {
+		t.Errorf("the doctor says %s", said)
+	}
+	for _, args := range [][]string{{"store", "backup"}, {"backup"}} {
+		if said := refusal(t, append(args, "--data-dir", data, filepath.Join(dir, "backup"))...); !strings.Contains(said, "have to stay so") {
+			t.Errorf("%q: %s", args, said)
+		}
+	}
 }

@@ -23,10 +23,7 @@ func TestABacklogThatChangesQueuesOnAFullDisk(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=200m"); err != nil {
-				t.Skipf("a file system cannot be mounted here: %v", err)
-			}
-			t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+			mountDisk(t, dir, "size=200m")
 			data := filepath.Join(dir, "data")
 			p := run(t, t.TempDir(), "--data-dir", data, "--metrics-listen", "")
 			defer p.kill()

@@ -38,7 +38,7 @@ func (o *operator) showStored(mux *http.ServeMux) {
 	s.closeAll = append(s.closeAll, source.Close)
 	mux.HandleFunc("GET /control/stored/nodes", func(w http.ResponseWriter, _ *http.Request) { giveJSON(w, s.holders(), nil) })
 	mux.HandleFunc("GET /control/stored/leave-free", func(w http.ResponseWriter, r *http.Request) {
-		giveJSON(w, datatools.LeaveFree(s.settings(), r.FormValue("file")), nil)
+		giveJSON(w, datatools.LeaveFree(s.settings(), s.broker.DiskAlarmLimit(), r.FormValue("file")), nil)
 	})
 	mux.HandleFunc("POST /control/stored/hold", func(w http.ResponseWriter, r *http.Request) {
 		most, err := time.ParseDuration(r.FormValue("most"))
@@ -101,7 +101,7 @@ func (s *server) copyData(to string) error {
 	case s.store == nil:
 		return errors.New("this broker keeps nothing on disk")
 	}
-	needs, leave := s.store.Usage().DiskBytes, datatools.LeaveFree(s.settings(), to)
+	needs, leave := s.store.Usage().DiskBytes, datatools.LeaveFree(s.settings(), s.broker.DiskAlarmLimit(), to)
 	if free, _, err := limits.DiskSpace(filepath.Dir(to)); err == nil && free < needs+leave {
 		return fmt.Errorf("a backup takes %d bytes, and %d are free where %s is to be, of which %d have to stay so for the broker to go on", needs, free, to, leave)
 	}

@@ -62,6 +62,8 @@ type Broker struct {
 	Listeners func() []Listener
 	// Limits returns the memory use above which, and the free disk space below which, publishers are blocked, in bytes. 0: no limit.
 	Limits func() (memory, diskFree uint64)
+	// DiskAlarmLimit returns the free disk space below which publishers are blocked just now. It can be more than Limits says.
+	DiskAlarmLimit func() uint64
 	Identity
 	// Keys are the keys of encrypted vhosts. Nil: there are none.
 	Keys *sealing.Keys

@@ -132,12 +132,12 @@ func (s *API) held() (list []string) {
 // low lists the resources that are close to an alarm. So is a disk that each attempt to take a group's copy fills.
 func (s *API) low() []string {
 	list := []string{}
-	memory, disk := s.Limits()
+	memory, _ := s.Limits()
 	if used, err := limits.ResidentMemory(); err == nil && memory > 0 && used+used/limits.NearShare > memory {
 		list = append(list, limits.Memory.String())
 	}
 	free, _, err := limits.DiskSpace(s.DataDir)
-	if err == nil && disk > 0 && free < disk+disk/limits.NearShare || s.Nodes.LacksRoom != nil && s.Nodes.LacksRoom() {
+	if disk := s.DiskAlarmLimit(); err == nil && free < disk+disk/limits.NearShare || s.Nodes.LacksRoom != nil && s.Nodes.LacksRoom() {
 		list = append(list, limits.Disk.String())
 	}
 	return list

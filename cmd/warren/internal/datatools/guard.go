@@ -72,8 +72,8 @@ func existing(dir string) string {
 }
 
 // LeaveFree returns how much space a backup must leave free where it is written: on the disk of the broker's own data, one and a half times
-// the limit at which publishers are blocked.
-func LeaveFree(values *settings.Values, file string) uint64 {
+// the limit at which publishers are blocked. inForce is that of a running broker, which can be higher than its settings say; otherwise 0.
+func LeaveFree(values *settings.Values, inForce uint64, file string) uint64 {
 	data, err := os.Stat(values.Text("data_dir"))
 	if err != nil || file == "-" {
 		return 0
@@ -82,11 +82,10 @@ func LeaveFree(values *settings.Values, file string) uint64 {
 	if err != nil || !backup.SameDisk(data, to) {
 		return 0
 	}
-	_, disk, err := configure.Alarms(values)
-	if err != nil {
-		return 0
+	if _, disk, err := configure.Alarms(values); err == nil {
+		inForce = max(inForce, disk)
 	}
-	return disk + disk/2
+	return inForce + inForce/2
 }
 
 // restoreLeaves is the space that a restore leaves free: with less, a broker by default accepts no messages.

@@ -142,7 +142,7 @@ func leaveFree(ctx context.Context, values *settings.Values, file string) (bytes
 	client, _ := operatorClient(values)
 	path, err := filepath.Abs(file)
 	if err != nil || file == "-" || (&nodeClient{client: client}).ask(ctx, http.MethodGet, "leave-free", url.Values{"file": {path}}, &bytes) != nil {
-		return LeaveFree(values, file)
+		return LeaveFree(values, 0, file)
 	}
-	return max(bytes, LeaveFree(values, file))
+	return max(bytes, LeaveFree(values, 0, file))
 }
