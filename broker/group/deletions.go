@@ -141,6 +141,7 @@ func (g *Group) forgetUndeleted() {
 // restore replaces the machine's state by a snapshot, and records the deletions that this member has skipped with it.
 func (g *Group) restore(r io.Reader) error {
 	before := slices.DeleteFunc(g.set.IDs(), g.seemsDeleted)
+	g.set.Clear()
 	if err := g.set.Restore(r); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"runtime"
 	"strings"
 	"testing"
@@ -79,5 +80,38 @@ func TestALongRoundDeliversInSteps(t *testing.T) {
 	}
 	if len(said) != bursts*prefetch || longest == 0 || longest > queue.EffectsMax+prefetch {
 		t.Errorf("%d deliveries, in steps of up to %d effects", len(said), longest)
+	}
+}
+
+// heapAtEnd is a snapshot that measures the heap when it has been read.
+type heapAtEnd struct {
+	bytes.Buffer
+	heap int
+}
+
+func (h *heapAtEnd) Read(p []byte) (int, error) {
+	if h.Len() == 0 {
+		h.heap = liveHeap()
+	}
+	return h.Buffer.Read(p)
+}
+
+// TestAMemberDoesNotHoldTwoStates when it is sent a snapshot. A node that returns to a full cluster has the memory for one.
+func TestAMemberDoesNotHoldTwoStates(t *testing.T) {
+	w := newWorld(t)
+	w.editor.Listen(func(c topology.Change) { w.group.Follow(c.Queues) })
+	id := w.declare("q").ID
+	var sent heapAtEnd
+	w.onMachine(func(s *queue.Set) { w.must(s.Snapshot(&sent)) })
+	const bursts, bytesEach = 300, 2 // the least that the index takes for a message
+	w.fillUnevenly(id, bursts)
+	w.lead(false)
+	var full int
+	w.onMachine(func(*queue.Set) {
+		full = liveHeap()
+		w.must(w.host.machine.Restore(&sent))
+	})
+	if freed := full - sent.heap; freed < bursts*1000*bytesEach {
+		t.Errorf("%d bytes of the old state were freed before the new one was decoded", freed)
 	}
 }

@@ -92,9 +92,17 @@ func (s *Set) Restore(from io.Reader) error {
 	if fresh.codeLast(r); r.Bad || r.Left() > 0 {
 		return ErrSnapshot
 	}
-	fresh.Died, fresh.Deleted, fresh.Spill, fresh.Now, fresh.Discount = s.Died, s.Deleted, s.Spill, s.Now, s.Discount
-	*s = *fresh
+	s.become(fresh)
 	return nil
+}
+
+// Clear drops the state, so that it does not take memory beside the one that Restore reads next. It does not call account.
+func (s *Set) Clear() { s.become(NewSet(s.account)) }
+
+// become takes the state of another set, and keeps the hooks.
+func (s *Set) become(other *Set) {
+	other.Died, other.Deleted, other.Spill, other.Now, other.Discount = s.Died, s.Deleted, s.Spill, s.Now, s.Discount
+	*s = *other
 }
 
 // pieceSize is how many bytes of a snapshot are read into one buffer.

@@ -87,7 +87,7 @@ type Machine interface {
 	// Lead notifies the machine whether this member leads. Effects are performed only while it does.
 	Lead(leading bool)
 	Snapshot(w io.Writer) error
-	// Restore replaces the state. It does not call Account: the log calls Live instead.
+	// Restore replaces the state. It does not call Account: the log calls Live instead. After an error the machine is unusable.
 	Restore(r io.Reader) error
 	// Live visits the live spans in entries from <= index < to, in any order. Their lengths add up to what was reported to Account: a span
 	// that several queues share is visited several times, possibly in pieces.
