@@ -139,3 +139,24 @@ func TestManyShortBacklogsArePacked(t *testing.T) {
 		t.Error("the members write different snapshots")
 	}
 }
+
+// TestABacklogGrowsLittleWhenItLeavesItsLane: a broker that is filled to its memory alarm has not much more for that.
+func TestABacklogGrowsLittleWhenItLeavesItsLane(t *testing.T) {
+	for name, leave := range map[string]Command{
+		"delivered":     &Attach{Queue: 1, Consumer: 1, Window: 1 << 31},
+		"dead-lettered": &Configure{Queue: 1, Config: declare(1, func(c *Config) { c.DeadLetter, c.MaxLength = true, 1 }).Config},
+	} {
+		before, w := heapBytes(), newBench()
+		w.commands(t, &Raise{Format: format.V3}, declare(1, nil))
+		for range 500 {
+			w.apply(t, w.batch(SessionKey{1, 2}, burstOf(1000, true, 1)))
+		}
+		w.effects = nil
+		ready := heapBytes() - before
+		w.commands(t, leave)
+		w.effects = nil
+		if now := heapBytes() - before; now > ready+ready/4 || w.set.queues[1].ready > 1 {
+			t.Errorf("%s: %d bytes, and %d before; %d messages are still ready", name, now, ready, w.set.queues[1].ready)
+		}
+	}
+}

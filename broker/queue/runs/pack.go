@@ -176,6 +176,14 @@ func (u *unpacker) uvarint() (v uint64) {
 	}
 }
 
+// uvarintOrZero is uvarint for data whose last zeros were left out.
+func (u *unpacker) uvarintOrZero() uint64 {
+	if u.at == len(u.data) {
+		return 0
+	}
+	return u.uvarint()
+}
+
 func (u *unpacker) varint() int64 {
 	v := u.uvarint()
 	return int64(v>>1) ^ -int64(v&1)

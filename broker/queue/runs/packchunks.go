@@ -1,8 +1,8 @@
 package runs
 
 import (
+	"bytes"
 	"encoding/binary"
-	"slices"
 
 	"github.com/warrenmq/warren/broker/ledger"
 )
@@ -10,7 +10,7 @@ import (
 // packedChunks is consecutive chunks of a Ledger, at a few bytes each.
 type packedChunks[N Note[N]] struct {
 	runs block
-	// numbers has two varints for each chunk: how many numbers lie between it and the one before, and the bits that are settled.
+	// numbers has two varints for each chunk: how many numbers lie between it and the one before, and the bits that are settled. See trim.
 	numbers []byte
 	notes   []repeatedNote[N]
 }
@@ -22,13 +22,14 @@ type repeatedNote[N any] struct {
 }
 
 // packChunks packs the chunks that each visits, pageRuns at a time, and hands every page to done with the number of its first chunk.
+// A page that is kept must be trimmed.
 func packChunks[N Note[N]](each func(visit func(*Chunk[N])), done func(first uint64, page *packedChunks[N])) {
 	var first, next uint64
 	var notes []repeatedNote[N]
 	var runs packer
 	data, numbers := make([]byte, 0, packScratch/2), make([]byte, 0, 3*pageRuns)
 	endPage := func() {
-		done(first, &packedChunks[N]{runs: runs.finish(data), numbers: slices.Clone(numbers), notes: notes})
+		done(first, &packedChunks[N]{runs: runs.finish(data), numbers: numbers, notes: notes})
 		next, data, numbers, notes = 0, data[:0], numbers[:0], nil
 	}
 	each(func(c *Chunk[N]) {
@@ -52,6 +53,10 @@ func packChunks[N Note[N]](each func(visit func(*Chunk[N])), done func(first uin
 	}
 }
 
+// trim copies the numbers, without the zeros at their end. Those of a backlog that has come here at once are nearly all zeros, and it must not
+// take much more memory than in its lane.
+func (p *packedChunks[N]) trim() { p.numbers = bytes.Clone(bytes.TrimRight(p.numbers, "\x00")) }
+
 // each visits the chunks, which must not be changed, until visit returns false. It reports whether it got to the end.
 func (p *packedChunks[N]) each(visit func(*Chunk[N]) bool) bool {
 	runs, numbers := unpacker{data: p.runs.data}, unpacker{data: p.numbers}
@@ -59,9 +64,9 @@ func (p *packedChunks[N]) each(visit func(*Chunk[N]) bool) bool {
 	for _, n := range p.notes {
 		c.Item.Note = n.note
 		for range n.chunks {
-			c.First += uint64(c.Item.Count) + numbers.uvarint()
+			c.First += uint64(c.Item.Count) + numbers.uvarintOrZero()
 			runs.next(&c.Item.Run)
-			c.Open = numbers.uvarint() ^ ledger.Mask(int(c.Item.Count))
+			c.Open = numbers.uvarintOrZero() ^ ledger.Mask(int(c.Item.Count))
 			if !visit(&c) {
 				return false
 			}
