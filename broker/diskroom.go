@@ -73,8 +73,7 @@ func (b *Broker) roomForLetters() uint64 {
 	return room
 }
 
-// measureDisk returns this node's free bytes, and how many of them letters may take. They leave the log its reserve, but no more than half of
-// the alarm's limit: so whenever they wait, the alarm is raised, and the space that they have left behind is being freed.
+// measureDisk returns this node's free bytes, and how many of them letters may take.
 func (b *Broker) measureDisk() (free, room uint64, err error) {
 	limit, reserve := b.config.DiskFreeLimit, b.config.DiskReserve
 	if bounds := b.bounds.Load(); bounds != nil {
@@ -84,7 +83,22 @@ func (b *Broker) measureDisk() (free, room uint64, err error) {
 	if err != nil || limit == 0 || reserve == 0 {
 		return free, anyRoom, err
 	}
-	return free, free - min(free, reserve, max(limit, reserve)/2), nil
+	var catchUp uint64
+	if log, can := b.config.Log.(interface{ CatchUpReserve() uint64 }); can && b.config.Cluster != nil {
+		catchUp = log.CatchUpReserve()
+	}
+	return free, free - min(free, leftByLetters(max(limit, reserve), reserve, catchUp)), nil
+}
+
+// leftByLetters returns the free bytes at which letters wait. That is always below the alarm's limit, so that the space that they have left
+// behind is being freed meanwhile. They leave the log its reserve, or else half of that limit. In a cluster they also keep clear of catchUp,
+// below which a follower that is a little slower than the others would give up its copy, and have no room for a new one.
+func leftByLetters(alarm, reserve, catchUp uint64) uint64 {
+	left := min(reserve, alarm/2)
+	if catchUp == 0 || catchUp >= alarm {
+		return left
+	}
+	return max(left, catchUp+min(catchUp, alarm-catchUp)/2)
 }
 
 // diskKept returns how many bytes the log needs for its own writes while publishers are blocked.

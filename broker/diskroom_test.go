@@ -28,3 +28,18 @@ func TestLettersKeepToTheFullestDisk(t *testing.T) {
 		}
 	}
 }
+
+// TestLettersStopBetweenTheAlarmAndTheReserves, in MiB.
+func TestLettersStopBetweenTheAlarmAndTheReserves(t *testing.T) {
+	for what, c := range map[string]struct{ alarm, reserve, catchUp, left uint64 }{
+		"a single broker":              {160, 160, 0, 80},
+		"a node with the defaults":     {160, 160, 80, 120},
+		"a node with a high limit":     {2000, 160, 80, 160},
+		"a small disk":                 {50, 15, 22, 33},
+		"a small disk and a low limit": {15, 15, 22, 7},
+	} {
+		if got := leftByLetters(c.alarm, c.reserve, c.catchUp); got != c.left {
+			t.Errorf("%s: letters leave %d, not %d", what, got, c.left)
+		}
+	}
+}

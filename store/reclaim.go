@@ -113,6 +113,9 @@ func (s *Store) ShortOfRoom() bool {
 	return free < 2*s.reclaimer.room && s.Stuck() == nil && s.mayCompact(free)
 }
 
+// Reserve returns the free bytes that the store keeps for its own work.
+func (s *Store) Reserve() uint64 { return s.reclaimer.room }
+
 // Spare returns the free bytes of the disk beyond the store's own reserve. It does not block.
 func (s *Store) Spare() uint64 { return max(s.disk.free(), s.reclaimer.room) - s.reclaimer.room }
 

@@ -32,6 +32,9 @@ const (
 	stillChecks = 15
 )
 
+// CatchUpReserve returns the free bytes below which a member that falls behind gives up its copy.
+func (h *Host) CatchUpReserve() uint64 { return h.Store.Reserve() }
+
 // LacksRoom reports whether a member has not advanced since a snapshot did not fit. The free space does not show that: what came is removed.
 func (h *Host) LacksRoom() bool {
 	h.mu.Lock()

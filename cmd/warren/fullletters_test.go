@@ -77,7 +77,8 @@ func (p *process) publishUntilBlocked(exchange string) (confirmed int) {
 	}
 }
 
-// TestDeadLettersWaitForTheDiskOfAFollower, though the disks of their leaders have room. When it has grown, every message arrives.
+// TestDeadLettersWaitForTheDiskOfAFollower, though the disks of their leaders have room. They stop before a follower that falls behind would
+// give up its copy for lack of space. When the disk has grown, every message arrives.
 func TestDeadLettersWaitForTheDiskOfAFollower(t *testing.T) {
 	const sources = 6 // the third node does not lead all of them
 	c := startSmallThird(t)
@@ -93,6 +94,10 @@ func TestDeadLettersWaitForTheDiskOfAFollower(t *testing.T) {
 	confirmed := c.nodes[0].publishUntilBlocked("amq.fanout")
 	command(t, "ctl", "--data-dir", filepath.Join(c.dir, "n1"), "set_policy", "p", "^source", `{"max-length":0,"dead-letter-exchange":"","dead-letter-routing-key":"target"}`)
 	third.whileItRuns("its disk is all but full", func() bool { return strings.Contains(third.stdout.String(), "messages wait for space") })
+	const storeReserve = 2*(194<<20)/64 + 16<<20 // two write buffers and a file
+	if free, _, err := limits.DiskSpace(filepath.Join(c.dir, "n3")); err != nil || free < storeReserve {
+		t.Errorf("the letters have left %d bytes free, and the store keeps %d from a follower; %v", free, storeReserve, err)
+	}
 	must(t, syscall.Mount("tmpfs", filepath.Join(c.dir, "n3"), "tmpfs", syscall.MS_REMOUNT, "size=2g"))
 	third.whileItRuns("all have arrived", func() bool {
 		q, err := ch.QueueDeclarePassive("target", true, false, false, false, nil)
