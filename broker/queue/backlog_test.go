@@ -140,7 +140,7 @@ func TestManyShortBacklogsArePacked(t *testing.T) {
 	}
 }
 
-// TestABacklogGrowsLittleWhenItLeavesItsLane: a broker that is filled to its memory alarm has not much more for that.
+// TestABacklogGrowsLittleWhenItLeavesItsLane: a broker that is filled to an alarm has little more memory or disk for that.
 func TestABacklogGrowsLittleWhenItLeavesItsLane(t *testing.T) {
 	for name, leave := range map[string]Command{
 		"delivered":     &Attach{Queue: 1, Consumer: 1, Window: 1 << 31},
@@ -152,11 +152,15 @@ func TestABacklogGrowsLittleWhenItLeavesItsLane(t *testing.T) {
 			w.apply(t, w.batch(SessionKey{1, 2}, burstOf(1000, true, 1)))
 		}
 		w.effects = nil
+		stored := len(snapshot(t, w.set))
 		ready := heapBytes() - before
 		w.commands(t, leave)
 		w.effects = nil
 		if now := heapBytes() - before; now > ready+ready/4 || w.set.queues[1].ready > 1 {
 			t.Errorf("%s: %d bytes, and %d before; %d messages are still ready", name, now, ready, w.set.queues[1].ready)
+		}
+		if now := len(snapshot(t, w.set)); now > stored+stored/20 {
+			t.Errorf("%s: a snapshot of %d bytes, and %d before", name, now, stored)
 		}
 	}
 }

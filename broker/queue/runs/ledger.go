@@ -79,7 +79,6 @@ func (l *Ledger[N]) Pack(tight bool) {
 		return
 	}
 	packChunks(l.newest.Each, func(first uint64, p *packedChunks[N]) {
-		p.trim()
 		l.pages = append(l.pages, &ledgerPage[N]{first: first, packed: p})
 	})
 	if l.newest.Reset(); n > 2*pageRuns {

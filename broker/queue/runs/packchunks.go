@@ -10,7 +10,8 @@ import (
 // packedChunks is consecutive chunks of a Ledger, at a few bytes each.
 type packedChunks[N Note[N]] struct {
 	runs block
-	// numbers has two varints for each chunk: how many numbers lie between it and the one before, and the bits that are settled. See trim.
+	// numbers has two varints for each chunk: how many numbers lie between it and the one before, and the bits that are settled. Zeros at the end
+	// are left out: a backlog that has come here at once has no others, and must take little more memory and disk than in its lane.
 	numbers []byte
 	notes   []repeatedNote[N]
 }
@@ -22,14 +23,13 @@ type repeatedNote[N any] struct {
 }
 
 // packChunks packs the chunks that each visits, pageRuns at a time, and hands every page to done with the number of its first chunk.
-// A page that is kept must be trimmed.
 func packChunks[N Note[N]](each func(visit func(*Chunk[N])), done func(first uint64, page *packedChunks[N])) {
 	var first, next uint64
 	var notes []repeatedNote[N]
 	var runs packer
 	data, numbers := make([]byte, 0, packScratch/2), make([]byte, 0, 3*pageRuns)
 	endPage := func() {
-		done(first, &packedChunks[N]{runs: runs.finish(data), numbers: numbers, notes: notes})
+		done(first, &packedChunks[N]{runs: runs.finish(data), numbers: bytes.Clone(bytes.TrimRight(numbers, "\x00")), notes: notes})
 		next, data, numbers, notes = 0, data[:0], numbers[:0], nil
 	}
 	each(func(c *Chunk[N]) {
@@ -52,10 +52,6 @@ func packChunks[N Note[N]](each func(visit func(*Chunk[N])), done func(first uin
 		endPage()
 	}
 }
-
-// trim copies the numbers, without the zeros at their end. Those of a backlog that has come here at once are nearly all zeros, and it must not
-// take much more memory than in its lane.
-func (p *packedChunks[N]) trim() { p.numbers = bytes.Clone(bytes.TrimRight(p.numbers, "\x00")) }
 
 // each visits the chunks, which must not be changed, until visit returns false. It reports whether it got to the end.
 func (p *packedChunks[N]) each(visit func(*Chunk[N]) bool) bool {
