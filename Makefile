@@ -71,10 +71,13 @@ test-encrypted:
 test-32:
 	GOARCH=386 CGO_ENABLED=0 $(GO) test -short -timeout 20m ./...
 
+# The names of the tests of whole brokers that are skipped with the race detector, between bars.
+WITHOUT_RACE = $$(awk -F'[ (]' '/^func /{ name = $$2 } /Short\(\) \|\| len\(buildFlags\)/{ print name }' cmd/warren/*_test.go | paste -sd'|' -)
+
 ## test-whole: whole brokers and clusters in their full length, one after another, for over an hour: they share one machine as it is
 test-whole:
 	$(GO) test $(RACE) -timeout 120m ./cmd/warren
-	$(GO) test -run TestACrowd -timeout 20m ./cmd/warren
+	$(GO) test -run "^($(WITHOUT_RACE))\$$" -timeout 30m ./cmd/warren
 
 ## sim: 20,000 crashes of the durable log on a disk that loses what was not synced; SEED=N for others
 SEED ?= 1
