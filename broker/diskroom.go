@@ -73,6 +73,9 @@ func (b *Broker) roomForLetters() uint64 {
 	return room
 }
 
+// lettersPart is the fraction of the room for a snapshot that letters may take. Without a snapshot their space is never freed.
+const lettersPart = 6
+
 // measureDisk returns this node's free bytes, and how many of them letters may take.
 func (b *Broker) measureDisk() (free, room uint64, err error) {
 	limit, reserve := b.config.DiskFreeLimit, b.config.DiskReserve
@@ -87,7 +90,9 @@ func (b *Broker) measureDisk() (free, room uint64, err error) {
 	if log, can := b.config.Log.(interface{ CatchUpReserve() uint64 }); can && b.config.Cluster != nil {
 		catchUp = log.CatchUpReserve()
 	}
-	return free, free - min(free, leftByLetters(max(limit, reserve), reserve, catchUp)), nil
+	snapshot := b.snapshotRoom()
+	left := max(leftByLetters(max(limit, reserve), reserve, catchUp), reserve/2+snapshot-snapshot/lettersPart)
+	return free, free - min(free, left), nil
 }
 
 // leftByLetters returns the free bytes at which letters wait. That is always below the alarm's limit, so that the space that they have left
@@ -102,11 +107,13 @@ func leftByLetters(alarm, reserve, catchUp uint64) uint64 {
 }
 
 // diskKept returns how many bytes the log needs for its own writes while publishers are blocked.
-func (b *Broker) diskKept() uint64 {
+func (b *Broker) diskKept() uint64 { return b.config.DiskReserve + b.snapshotRoom() }
+
+func (b *Broker) snapshotRoom() uint64 {
 	if log, can := b.config.Log.(interface{ SnapshotRoom() uint64 }); can {
-		return b.config.DiskReserve + log.SnapshotRoom()
+		return log.SnapshotRoom()
 	}
-	return b.config.DiskReserve
+	return 0
 }
 
 // DiskAlarmLimit returns the free bytes below which publishers are blocked just now: DiskFreeLimit, or more if the log needs more.

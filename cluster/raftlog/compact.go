@@ -23,6 +23,8 @@ const (
 	// replayMs to apply, and a millisecond for every stateBytesPerMs of it: about as long as a start needs to read it.
 	replayMs        = 3000
 	stateBytesPerMs = 20 << 10
+	// smallGainShare: on a full disk, a snapshot that frees less than it takes waits this many times as long as a start needs to read it.
+	smallGainShare = 3
 	// liveShare: dead bytes are tolerated up to 1/liveShare of the live ones.
 	liveShare = 12
 	// A member takes a snapshot after only cheapBytes of log, if that is at least cheapShare times the snapshot's size: entries that are
@@ -61,6 +63,7 @@ type compaction struct {
 	reported *atomic.Int64
 
 	leastGain    int64 // dead bytes that are worth a snapshot: state, or 0 if the last one was restored, and its compaction may be missing
+	smallGainAt  int64 // the clock's time from which fewer are worth one on a full disk
 	notBefore    int64 // the clock's time until which a snapshot is put off; 0: the last one had room
 	liveMeasured int64 // live bytes when the state was last written, or measured by stateHasHalved
 
@@ -133,7 +136,8 @@ func (h *Host) FreeMemory() {
 	h.Store.FreeMemory()
 }
 
-// freeSpace compacts if that frees more than the snapshot takes.
+// freeSpace compacts if that frees more than the snapshot takes. Now and then it also frees less: dead letters that wait for that space
+// can neither be consumed nor make more of it.
 func (a *applier) freeSpace() {
 	dead := a.segments.Dead()
 	if a.bare {
@@ -141,7 +145,7 @@ func (a *applier) freeSpace() {
 	}
 	switch {
 	case a.compacting(), a.waitsForRoom():
-	case dead >= cheapBytes && (a.snapshotIsCurrent() || dead >= a.leastGain), a.stateHasHalved(2 * cheapBytes):
+	case dead >= cheapBytes && (a.snapshotIsCurrent() || dead >= a.leastGain || a.member.host.Clock() >= a.smallGainAt), a.stateHasHalved(2 * cheapBytes):
 		a.short = true
 		a.compactNow()
 	case a.bare:
@@ -209,6 +213,7 @@ func (a *applier) snapshot(done func()) {
 func (a *applier) coveredBy(head *entries.Head, size int64) {
 	a.head, a.state, a.liveMeasured = head, size, a.segments.Live
 	a.since, a.busyMs, a.notBefore = 0, 0, 0
+	a.smallGainAt = a.member.host.Clock() + smallGainShare*size/stateBytesPerMs
 	a.progress.state.Store(size)
 }
 

@@ -109,3 +109,25 @@ func TestTheRoomForASnapshotIsKnownAtAStart(t *testing.T) {
 		t.Errorf("%d bytes for a state of %d", room, size)
 	}
 }
+
+// TestAFullDiskFreesLessThanASnapshotTakesAfterAWhile: dead letters may wait for that space, and then no more dies.
+func TestAFullDiskFreesLessThanASnapshotTakesAfterAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := newLargeState(t, 8)
+		old, held := b.applier.head, b.node.host.HeldBytes()
+		b.keep(none)
+		if b.do(b.applier.freeSpace); b.applier.head != old || held < cheapBytes || held >= largeState {
+			t.Fatalf("written at once: %v, for %d dead bytes", b.applier.head != old, held)
+		}
+		b.node.now.Add(smallGainShare * largeState / stateBytesPerMs)
+		if b.do(b.applier.freeSpace); b.node.host.HeldBytes() > held/4 {
+			t.Fatalf("%d of %d dead bytes stay", b.node.host.HeldBytes(), held)
+		}
+		freed := b.applier.head
+		b.publish(t, 1)
+		b.node.now.Add(smallGainShare * largeState / stateBytesPerMs)
+		if b.do(b.applier.freeSpace); b.applier.head != freed {
+			t.Error("another is written, with nothing to free")
+		}
+	})
+}

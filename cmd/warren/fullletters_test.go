@@ -105,3 +105,28 @@ func TestDeadLettersWaitForTheDiskOfAFollower(t *testing.T) {
 		return q.Messages >= sources*confirmed
 	})
 }
+
+// TestLettersLeaveRoomForASnapshot of a large state: without one, the space of those that are consumed is never freed.
+func TestLettersLeaveRoomForASnapshot(t *testing.T) {
+	if testing.Short() || len(buildFlags) > 0 {
+		t.Skip("long, and much longer with the race detector")
+	}
+	dir := t.TempDir()
+	mountDisk(t, dir, "size=400m")
+	data := filepath.Join(dir, "data")
+	p := run(t, t.TempDir(), "--data-dir", data)
+	defer p.kill()
+	ch := p.channel()
+	_, err := ch.QueueDeclare("target", true, false, false, false, nil)
+	must(t, err)
+	p.growStateUntilBlocked()
+	command(t, "ctl", "--data-dir", data, "set_policy", "p", "^(?!target)", `{"max-length":0,"dead-letter-exchange":"","dead-letter-routing-key":"target"}`)
+	p.whileItRuns("the disk is all but full", func() bool { return strings.Contains(p.stdout.String(), "messages wait for space") })
+	fitted, taken := 0, 0
+	p.whileItRuns("letters go on as their target is emptied", func() bool {
+		n, err := ch.QueuePurge("target", false)
+		must(t, err)
+		fitted, taken = max(fitted, n), taken+n
+		return taken > 3*fitted
+	})
+}
