@@ -198,3 +198,62 @@ func TestARoundCopiesLittleThoughItsSegmentsSeemedEmpty(t *testing.T) {
 		}
 	})
 }
+
+// living returns the numbers of the messages that are not settled.
+func (b *bursts) living() (list []int) {
+	b.do(func() {
+		b.applier.cache.forget(0, b.applier.index) // they have to be on the disk
+		for i, s := range b.messages {
+			if s.Length > 0 {
+				list = append(list, i)
+			}
+		}
+	})
+	return list
+}
+
+// TestWhatArrivesBetweenRoundsOfPackingStays, however full the newest segment was when it was chosen. So do dead bytes that no snapshot
+// covers: a start applies them again.
+func TestWhatArrivesBetweenRoundsOfPackingStays(t *testing.T) {
+	for count := 1; count <= 6; count++ {
+		for _, arriving := range []int{2, burstMessages} {
+			synctest.Test(t, func(t *testing.T) {
+				b, _ := newLargeState(t, count)
+				b.do(func() { b.state = nil })
+				b.keep(func(message int) bool { return message%2 == 0 })
+				b.node.host.copying.Add(4 * ampleRoom) // other groups are packing
+				b.pack()
+				var data []byte
+				first := len(b.messages)
+				for i := range arriving {
+					data = append(data, burstBody(first+i)...)
+				}
+				must(t, b.log.Propose(oplog.Batch{Data: data}))
+				<-b.applied
+				settled := b.messages[first]
+				b.keep(func(message int) bool { return message != first })
+				b.node.host.copying.Add(-4 * ampleRoom)
+				synctest.Sleep(packPause)
+				b.deliver(t, b.living())
+				b.do(func() { b.messages[first] = settled })
+				if b.deliver(t, []int{first}); b.dead() > burstMessages*messageBytes/8 {
+					t.Errorf("%d bursts, and %d messages: %d dead bytes stay", count, arriving, b.dead())
+				}
+			})
+		}
+	}
+}
+
+// TestLiveBytesThatTheMachineDoesNotNameAreNotPackedAway: a fault of that kind costs space, and no message.
+func TestLiveBytesThatTheMachineDoesNotNameAreNotPackedAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBursts(t, 6, neverDue)
+		b.keep(firstOfABurst)
+		b.do(func() { b.messages[0].Length = 0 })
+		b.pack()
+		b.do(func() { b.messages[0].Length = messageBytes })
+		if b.deliver(t, b.living()); b.dead() > 3*burstMessages*messageBytes {
+			t.Errorf("%d dead bytes stay, also of other segments", b.dead())
+		}
+	})
+}

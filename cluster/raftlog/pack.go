@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"errors"
 	"slices"
 	"sort"
 	"time"
@@ -118,11 +119,26 @@ func (a *applier) packEach(round []entries.Segment, live [][]oplog.Span) {
 	}
 }
 
+var errUnaccounted = errors.New("raftlog: a segment has live bytes outside its live spans")
+
+// addsUp reports whether spans have all the live bytes of a segment. They are counted independently, and packing keeps nothing else.
+func addsUp(g *entries.Segment, spans []oplog.Span) bool {
+	bytes := int64(0)
+	for _, s := range spans {
+		bytes += int64(s.Length)
+	}
+	return bytes >= g.Live()
+}
+
 // packAll packs segments, in one write.
 func (a *applier) packAll(round []entries.Segment, live [][]oplog.Span) error {
 	b := a.entries.NewBatch()
 	left := make([]int64, len(round))
 	for i := range round {
+		if !addsUp(&round[i], live[i]) {
+			a.member.logger.Error().Uint64("first", round[i].First).Uint64("last", round[i].Last).Msg("entries are not packed, because their live bytes do not add up: please report this")
+			return errUnaccounted
+		}
 		var err error
 		a.reads.mark()
 		left[i], err = a.entries.PackTo(b, round[i].First, round[i].Last, live[i])

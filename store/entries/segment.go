@@ -13,6 +13,7 @@ type Segment struct {
 	whole, divided count
 	needed         int64 // see Needed; Segments.estimate keeps it current
 	unpackable     bool  // see Segments.Leave
+	closed         bool  // it takes no further entries: see Segments.Sparse
 }
 
 // count is a sum of live bytes, and what a look at the segment has found beside them.

@@ -55,7 +55,7 @@ func (s *Segments) Add(index uint64, data int) {
 	bytes := int64(Footprint(data))
 	s.Bytes += bytes
 	if n := len(s.list); n > 0 {
-		if last := &s.list[n-1]; last.Bytes < segmentBytes && last.Last+1 == index {
+		if last := &s.list[n-1]; !last.closed && last.Bytes < segmentBytes && last.Last+1 == index {
 			last.Last, last.Bytes = index, last.Bytes+bytes
 			s.estimate(last)
 			return
@@ -142,7 +142,8 @@ func (s *Segments) Free(upTo uint64) []Segment {
 }
 
 // Sparse returns segments that end at or before upTo and are worth packing, in log order. It picks those with the largest share of garbage,
-// until at most slack bytes of it would remain. The caller reports each one that it packs with Packed.
+// until at most slack bytes of it would remain. The caller reports each one that it packs with Packed. They are closed, so that they keep
+// their bounds until then: entries that are added meanwhile are not among their live spans, and no snapshot covers them.
 func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
 	excess := s.Dead() - slack
 	if excess <= 0 {
@@ -160,6 +161,7 @@ func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
 	n := 0
 	for n < len(list) && excess > 0 {
 		excess -= list[n].garbage()
+		s.beginning(list[n].First).closed = true
 		n++
 	}
 	list = list[:n]
