@@ -73,9 +73,6 @@ func (b *Broker) roomForLetters() uint64 {
 	return room
 }
 
-// lettersPart is the fraction of the room for a snapshot that letters may take. Without a snapshot their space is never freed.
-const lettersPart = 6
-
 // measureDisk returns this node's free bytes, and how many of them letters may take.
 func (b *Broker) measureDisk() (free, room uint64, err error) {
 	limit, reserve := b.config.DiskFreeLimit, b.config.DiskReserve
@@ -90,8 +87,8 @@ func (b *Broker) measureDisk() (free, room uint64, err error) {
 	if log, can := b.config.Log.(interface{ CatchUpReserve() uint64 }); can && b.config.Cluster != nil {
 		catchUp = log.CatchUpReserve()
 	}
-	snapshot := b.snapshotRoom()
-	left := max(leftByLetters(max(limit, reserve), reserve, catchUp), reserve/2+snapshot-snapshot/lettersPart)
+	snapshot, _ := b.snapshotRoom() // without one, the space of letters is never freed
+	left := max(leftByLetters(max(limit, reserve), reserve, catchUp), reserve/2+snapshot)
 	return free, free - min(free, left), nil
 }
 
@@ -107,13 +104,16 @@ func leftByLetters(alarm, reserve, catchUp uint64) uint64 {
 }
 
 // diskKept returns how many bytes the log needs for its own writes while publishers are blocked.
-func (b *Broker) diskKept() uint64 { return b.config.DiskReserve + b.snapshotRoom() }
+func (b *Broker) diskKept() uint64 {
+	_, snapshots := b.snapshotRoom()
+	return b.config.DiskReserve + snapshots
+}
 
-func (b *Broker) snapshotRoom() uint64 {
-	if log, can := b.config.Log.(interface{ SnapshotRoom() uint64 }); can {
+func (b *Broker) snapshotRoom() (least, ample uint64) {
+	if log, can := b.config.Log.(interface{ SnapshotRoom() (uint64, uint64) }); can {
 		return log.SnapshotRoom()
 	}
-	return 0
+	return 0, 0
 }
 
 // DiskAlarmLimit returns the free bytes below which publishers are blocked just now: DiskFreeLimit, or more if the log needs more.

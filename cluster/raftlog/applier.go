@@ -194,7 +194,10 @@ func (a *applier) apply(committed []*raftpb.Entry) (bytes int64) {
 		clock := a.member.host.Clock
 		began := clock()
 		a.machine.Apply(a.list)
-		a.busyMs += max(clock()-began, 0)
+		if took := clock() - began; took > 0 {
+			a.busyMs += took
+			a.watchState(took)
+		}
 	}
 	a.cache.forgetDead(a.segments.Needs)
 	clear(a.list)

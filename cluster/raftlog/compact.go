@@ -67,6 +67,7 @@ type compaction struct {
 	notBefore    int64 // the clock's time until which a snapshot is put off; 0: the last one had room
 	liveMeasured int64 // live bytes when the state was last written, or measured by stateHasHalved
 
+	size      stateSize
 	postponed postponement
 }
 
@@ -139,6 +140,7 @@ func (h *Host) FreeMemory() {
 // freeSpace compacts if that frees more than the snapshot takes. Now and then it also frees less: dead letters that wait for that space
 // can neither be consumed nor make more of it.
 func (a *applier) freeSpace() {
+	a.remeasureGrowth()
 	dead := a.segments.Dead()
 	if a.bare {
 		dead -= a.deadLeft
@@ -214,7 +216,7 @@ func (a *applier) coveredBy(head *entries.Head, size int64) {
 	a.head, a.state, a.liveMeasured = head, size, a.segments.Live
 	a.since, a.busyMs, a.notBefore = 0, 0, 0
 	a.smallGainAt = a.member.host.Clock() + smallGainShare*size/stateBytesPerMs
-	a.progress.state.Store(size)
+	a.noteState(size)
 }
 
 // renewSnapshot forces a snapshot after the next entry, and proposes an empty entry: the group may be idle, and a snapshot is never

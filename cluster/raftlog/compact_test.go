@@ -271,8 +271,7 @@ func TestAStartHasLittleWorkToRepeat(t *testing.T) {
 			for range 6 * replayMs / labourMs {
 				on(t, m.log, func() {
 					a := m.log.(*member).applier
-					a.state = state
-					a.progress.state.Store(state)
+					a.state, a.size.bytes = state, state
 				})
 				n.now.Add(replayMs) // idle
 				must(t, m.log.Propose(oplog.Batch{Data: []byte{0}}))

@@ -13,7 +13,8 @@ type progress struct {
 	committed, applied atomic.Uint64 // indexes
 	entries, bytes     atomic.Uint64 // applied since the log was opened
 	coldReads          atomic.Uint64 // of entries that were not in memory
-	state              atomic.Int64  // size of the machine's state when it was last written or measured
+	state              atomic.Int64  // size of the machine's state: see applier.tellState
+	grown              atomic.Int64  // by how much that exceeds its snapshot
 }
 
 // Progress holds the monitoring counters of a group's log.

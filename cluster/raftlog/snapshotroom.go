@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"io"
 	"maps"
 	"slices"
 )
@@ -19,13 +18,14 @@ const (
 	retryShare = 10
 )
 
-// SnapshotRoom returns the disk space that the largest group needs for its next snapshot, and for the acknowledgements that make it due.
-func (h *Host) SnapshotRoom() uint64 {
-	most := int64(0)
+// SnapshotRoom returns the disk space that snapshots need. The least holds what all states have grown by since their last one, and the
+// largest while it is replaced, even if that has grown by another eighth. The ample also holds the acknowledgements that make it due.
+func (h *Host) SnapshotRoom() (least, ample uint64) {
+	var most, grown int64
 	for _, m := range h.openMembers() {
-		most = max(most, m.applier.progress.state.Load())
+		most, grown = max(most, m.applier.progress.state.Load()), grown+m.applier.progress.grown.Load()
 	}
-	return uint64((snapshotCopies + 1) * most)
+	return uint64(grown + snapshotCopies*(most+most/8)), uint64(grown + (snapshotCopies+1)*most)
 }
 
 func (h *Host) openMembers() []*member {
@@ -41,7 +41,6 @@ func (a *applier) reserveRoom() (reserved int64, fits bool) {
 	if all := h.copying.Add(a.state); h.Store.Spare() >= uint64(ampleRoom+snapshotCopies*all) {
 		return a.state, true
 	}
-	began := h.Clock()
 	size := a.measureState()
 	if all := h.copying.Add(size - a.state); size <= cheapBytes || h.Store.SpareAtMost() >= uint64(snapshotCopies*all) {
 		return size, true
@@ -50,42 +49,9 @@ func (a *applier) reserveRoom() (reserved int64, fits bool) {
 	if a.notBefore == 0 {
 		a.member.logger.Warn().Int64("bytes", snapshotCopies*size).Msg("the disk has no room for a snapshot of the group: less space is freed, and a start takes longer")
 	}
-	now := h.Clock()
-	a.notBefore = now + max(retryMs, retryShare*(now-began))
+	a.notBefore = h.Clock() + max(retryMs, retryShare*a.size.tookMs)
 	return 0, false
-}
-
-// measureState returns the size that a snapshot would have.
-func (a *applier) measureState() int64 {
-	c := counter{w: io.Discard}
-	_ = a.machine.Snapshot(&c) // writing it reports the error
-	a.progress.state.Store(c.n)
-	return c.n
 }
 
 // waitsForRoom reports whether a snapshot has just been put off.
 func (a *applier) waitsForRoom() bool { return a.notBefore != 0 && a.member.host.Clock() < a.notBefore }
-
-// stateHasHalved reports whether the snapshot has more than least bytes, and another would free more than it takes by replacing it. With a
-// fanout it can be larger than all entries. The state is measured only when enough messages have gone for that.
-func (a *applier) stateHasHalved(least int64) bool {
-	if a.state <= least {
-		return false
-	}
-	if live := a.segments.Live; live < min(a.liveMeasured/2, a.liveMeasured-a.state) {
-		a.liveMeasured = live
-		a.measureState()
-	}
-	return a.progress.state.Load() < a.state/2
-}
-
-// counter counts the bytes written through it.
-type counter struct {
-	w io.Writer
-	n int64
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	c.n += int64(len(p))
-	return c.w.Write(p)
-}

@@ -105,7 +105,7 @@ func TestTheRoomForASnapshotIsKnownAtAStart(t *testing.T) {
 	n = start(t, fs, Options{})
 	defer n.stop()
 	n.notes(1)
-	if room := n.host.SnapshotRoom(); room < 3*size || room > 4*size {
+	if _, room := n.host.SnapshotRoom(); room < 3*size || room > 4*size {
 		t.Errorf("%d bytes for a state of %d", room, size)
 	}
 }
