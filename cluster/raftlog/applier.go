@@ -47,6 +47,7 @@ type task struct {
 func newApplier(m *member, machine oplog.Machine) *applier {
 	a := &applier{member: m, machine: machine, entries: m.entries, conf: m.log.conf, ended: make(chan struct{})}
 	a.arrived = sync.NewCond(&a.mu)
+	a.segments.CloseAt = m.host.SegmentBytes
 	a.cache, a.reported = newCache(m.host.cacheShare), m.host.heldBy(m.group)
 	a.index, a.base = m.log.compacted.index, m.log.base
 	if head := m.log.head; head != nil {

@@ -137,7 +137,7 @@ func TestPackingGoesInRounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBursts(t, 9, neverDue)
 		b.keep(func(message int) bool { return message%2 == 0 })
-		if b.pack(); b.walks < int(b.applier.segments.Live/packLeast) || b.dead() > cheapBytes/16 {
+		if b.pack(); b.walks < int(b.applier.segments.Live/entries.SegmentBytes) || b.dead() > cheapBytes/16 {
 			t.Errorf("%d rounds have left %d dead bytes", b.walks, b.dead())
 		}
 	})
@@ -193,7 +193,7 @@ func TestARoundCopiesLittleThoughItsSegmentsSeemedEmpty(t *testing.T) {
 				b.applier.member.Discount(s.Index, int64(s.Length-s.Length/1000))
 			}
 		})
-		if b.pack(); b.walks < int(b.applier.segments.Live/packLeast) || b.applier.segments.Bytes > b.applier.segments.Live*9/8 {
+		if b.pack(); b.walks < int(b.applier.segments.Live/entries.SegmentBytes) || b.applier.segments.Bytes > b.applier.segments.Live*9/8 {
 			t.Errorf("%d rounds have left %d bytes, for %d live ones", b.walks, b.applier.segments.Bytes, b.applier.segments.Live)
 		}
 	})

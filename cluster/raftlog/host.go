@@ -46,6 +46,8 @@ type Options struct {
 	// GarbageBytes is how many dead bytes the logs of all groups together may keep on the disk, in addition to a fraction of the live
 	// bytes. Default 96 MiB.
 	GarbageBytes int64
+	// SegmentBytes is the unit in which a log is freed and packed. Default entries.SegmentBytes.
+	SegmentBytes int64
 	// PartBytes is how many bytes of a snapshot are written at a time. Default 1 MiB.
 	PartBytes int
 	// CacheBytes is the memory for the newest and the most recently read entries, of all groups together. Default 16 MiB.
@@ -99,6 +101,7 @@ func NewHost(o Options) *Host {
 func newHost(o Options) *Host {
 	o.Workers, o.SnapshotBytes, o.GarbageBytes = cmp.Or(o.Workers, 1), cmp.Or(o.SnapshotBytes, 16<<20), cmp.Or(o.GarbageBytes, 96<<20)
 	o.CacheBytes, o.FlightBytes = cmp.Or(o.CacheBytes, 16<<20), cmp.Or(o.FlightBytes, 16<<20)
+	o.SegmentBytes = cmp.Or(o.SegmentBytes, entries.SegmentBytes)
 	if o.Serving == nil {
 		o.Serving = func() bool { return true }
 	}

@@ -12,10 +12,9 @@ import (
 
 // A compaction packs its sparse segments in rounds, and the group serves between them.
 const (
-	// packLeast and packMost bound how much is copied between two tasks of the applier. Each round walks the whole machine for live spans,
-	// so between these bounds a round is as large as the machine's state.
-	packLeast = 512 << 10
-	packMost  = 4 << 20
+	// Between two tasks of the applier, the size of one to roundSegments segments is copied. Each round walks the whole machine for live
+	// spans, so between these bounds a round is as large as the machine's state.
+	roundSegments = 8
 	// errorShare: a round may copy 1/errorShare more than was planned.
 	errorShare = 4
 	// packPause is how long a round waits if those of other groups take all the room.
@@ -54,7 +53,7 @@ func (a *applier) packRound(index uint64, in *entries.Store) {
 		}
 		return
 	}
-	n, bytes, most := 0, int64(0), min(max(a.state, packLeast), packMost)
+	n, bytes, most := 0, int64(0), min(max(a.state, h.SegmentBytes), roundSegments*h.SegmentBytes)
 	for n < len(a.sparse) && (n == 0 || bytes+a.sparse[n].Needed() <= most) {
 		bytes += a.sparse[n].Needed()
 		n++

@@ -9,8 +9,8 @@ import (
 // A backlog that leaves in another order than it came makes all its segments sparse at once. Packing would copy it again for every eighth
 // that dies, although the rest is about to die too. So packing is postponed while a backlog drains fast, and the log does not grow.
 const (
-	// postponeLeast is how many bytes packing must have to copy.
-	postponeLeast = 2 * packMost
+	// postponeSegments: packing must have the size of this many segments to copy.
+	postponeSegments = 2 * roundSegments
 	// A backlog drains fast if it loses 1/drainShare of its bytes in each drainPeriod: it would be gone in about half an hour.
 	drainPeriod = 2 * time.Second
 	drainShare  = 1024
@@ -31,7 +31,7 @@ func (a *applier) postponesPacking(sparse []entries.Segment) bool {
 	if copies == 0 {
 		return false
 	}
-	if p.ceiling == 0 && copies >= postponeLeast && a.segments.Needed <= p.peak-a.slack()/2 {
+	if p.ceiling == 0 && copies >= postponeSegments*a.member.host.SegmentBytes && a.segments.Needed <= p.peak-a.slack()/2 {
 		p.ceiling = a.segments.Bytes + a.slack()/growthShare
 	}
 	if a.short || a.segments.Bytes > p.ceiling || a.member.host.Store.Spare() < uint64(a.segments.Bytes) {

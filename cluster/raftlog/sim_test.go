@@ -4,9 +4,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/store"
+	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -86,6 +89,20 @@ type process struct {
 	logs  []oplog.Log
 }
 
+// drawSegmentBytes makes most small logs as many segments as a large one has, so that they are packed in several rounds.
+func drawSegmentBytes(seed uint64) int64 {
+	return []int64{200, 1000, 4000, 1000, entries.SegmentBytes}[seed%5]
+}
+
+// failOnUnaccounted returns a logger that only reports that packing was refused. No message is lost then, but it shows a fault.
+func failOnUnaccounted(fail func(error)) zerolog.Logger {
+	return zerolog.New(io.Discard).Level(zerolog.ErrorLevel).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+		if strings.Contains(message, "do not add up") {
+			fail(errUnaccounted)
+		}
+	}))
+}
+
 func (l *life) open(fs vfs.FS, fatal func(error)) (*process, error) {
 	p := &process{}
 	var err error
@@ -94,8 +111,8 @@ func (l *life) open(fs vfs.FS, fatal func(error)) (*process, error) {
 		return nil, err
 	}
 	p.host = NewHost(Options{
-		Node: 1, Store: p.store, Clock: func() int64 { return 1 }, Fatal: fatal, Logger: zerolog.Nop(),
-		SnapshotBytes: 4 << 10, GarbageBytes: 4 << 10, PartBytes: 64,
+		Node: 1, Store: p.store, Clock: func() int64 { return 1 }, Fatal: fatal, Logger: failOnUnaccounted(fatal),
+		SnapshotBytes: 4 << 10, GarbageBytes: 4 << 10, SegmentBytes: drawSegmentBytes(l.seed), PartBytes: 64,
 	})
 	for g := range simGroups {
 		r := l.groups[g]

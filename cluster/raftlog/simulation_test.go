@@ -51,7 +51,7 @@ type simulation struct {
 
 func newSimulation(seed uint64, planted bugs) *simulation {
 	s := &simulation{
-		stage:  newStage(Options{SnapshotBytes: 1500, GarbageBytes: 1500, PartBytes: 256}, newHistory()),
+		stage:  newStage(Options{SnapshotBytes: 1500, GarbageBytes: 1500, SegmentBytes: drawSegmentBytes(seed), PartBytes: 256}, newHistory()),
 		random: rand.New(rand.NewPCG(seed, 7)), slow: map[[2]uint64]int{}, down: map[uint64]int{}, hung: map[uint64]int{}, lag: map[uint64]int{}, kept: map[uint64]*vfs.MemFS{},
 		voters: []uint64{1, 2, 3}, next: 4, asking: map[uint64]uint64{},
 	}

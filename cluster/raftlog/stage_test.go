@@ -163,7 +163,7 @@ func (a *actor) start() error {
 		return err
 	}
 	o := a.stage.options
-	o.Node, o.Store, o.Clock, o.Fatal, o.Logger, o.Network = a.id, a.store, func() int64 { return a.now }, fatal, zerolog.Nop(), ends{a}
+	o.Node, o.Store, o.Clock, o.Fatal, o.Logger, o.Network = a.id, a.store, func() int64 { return a.now }, fatal, failOnUnaccounted(fatal), ends{a}
 	a.host = newHost(o)
 	a.host.driven = a.stage.nudge
 	a.host.soon = func(_ time.Duration, f func()) { a.timers = append(a.timers, f) }

@@ -9,15 +9,17 @@ import (
 )
 
 const (
-	// segmentBytes is the size at which a segment is closed. Messages that are consumed immediately are freed in steps of this size, before
+	// SegmentBytes is the usual size at which a segment is closed. Messages that are consumed immediately are freed in steps of this size, before
 	// their memtable is flushed.
-	segmentBytes = 512 << 10
-	// joinedBytes is the size up to which surviving segments are merged.
-	joinedBytes = 4 << 20
+	SegmentBytes = 512 << 10
+	// joinedShare: surviving segments are merged up to this many times that size.
+	joinedShare = 8
 )
 
 // Segments tracks the live bytes of each segment. owner: the machine's goroutine
 type Segments struct {
+	CloseAt int64 // the size at which a segment is closed; 0: SegmentBytes
+
 	list   []Segment
 	found  int   // where find looks first: a backlog is counted and consumed in order
 	Bytes  int64 // of all
@@ -27,7 +29,7 @@ type Segments struct {
 
 // Restore loads the segments of a snapshot. live visits all live spans.
 func (s *Segments) Restore(list []Segment, live func(visit func(oplog.Span))) {
-	*s = Segments{list: make([]Segment, len(list))}
+	*s = Segments{CloseAt: s.CloseAt, list: make([]Segment, len(list))}
 	for i := range list {
 		s.list[i] = Segment{First: list[i].First, Last: list[i].Last, Bytes: list[i].Bytes}
 	}
@@ -55,7 +57,7 @@ func (s *Segments) Add(index uint64, data int) {
 	bytes := int64(Footprint(data))
 	s.Bytes += bytes
 	if n := len(s.list); n > 0 {
-		if last := &s.list[n-1]; !last.closed && last.Bytes < segmentBytes && last.Last+1 == index {
+		if last := &s.list[n-1]; !last.closed && last.Bytes < s.closeAt() && last.Last+1 == index {
 			last.Last, last.Bytes = index, last.Bytes+bytes
 			s.estimate(last)
 			return
@@ -63,6 +65,8 @@ func (s *Segments) Add(index uint64, data int) {
 	}
 	s.list = append(s.list, Segment{First: index, Last: index, Bytes: bytes})
 }
+
+func (s *Segments) closeAt() int64 { return cmp.Or(s.CloseAt, SegmentBytes) }
 
 // Account adds to the live bytes of an entry.
 func (s *Segments) Account(index uint64, bytes int64) {
@@ -229,7 +233,7 @@ func (s *Segments) Leave(first uint64) {
 func (s *Segments) Join(upTo uint64) {
 	joined := s.list[:0]
 	for _, g := range s.list {
-		if n := len(joined); n > 0 && g.Last <= upTo && joined[n-1].Weight()+g.Weight() <= joinedBytes {
+		if n := len(joined); n > 0 && g.Last <= upTo && joined[n-1].Weight()+g.Weight() <= joinedShare*s.closeAt() {
 			joined[n-1].join(&g)
 			s.estimate(&joined[n-1])
 			continue

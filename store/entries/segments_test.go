@@ -17,7 +17,7 @@ func book(entries uint64, size int) *Segments {
 }
 
 func TestWhatIsDeadIsFreedInRanges(t *testing.T) {
-	const size = segmentBytes / 4
+	const size = SegmentBytes / 4
 	s := book(40, size)
 	full := len(s.Snapshot())
 	if full < 8 || full > 14 {
@@ -46,7 +46,7 @@ func TestWhatIsDeadIsFreedInRanges(t *testing.T) {
 
 // TestTheSparsestArePackedFirst, and no more of them than is needed.
 func TestTheSparsestArePackedFirst(t *testing.T) {
-	const size = segmentBytes / 4
+	const size = SegmentBytes / 4
 	s := book(40, size)
 	list := s.Snapshot()
 	for i, g := range list {
@@ -74,7 +74,7 @@ func TestTheSparsestArePackedFirst(t *testing.T) {
 
 // TestStragglersDoNotMakeTheListLong: what is small is joined, and still freed when its last byte is.
 func TestStragglersDoNotMakeTheListLong(t *testing.T) {
-	const size, count = segmentBytes / 2, 4000
+	const size, count = SegmentBytes / 2, 4000
 	s := book(count, size)
 	for i := uint64(1); i <= count; i += 2 {
 		s.Account(i, 100)
@@ -157,7 +157,7 @@ func TestAWrongAccountIsABug(t *testing.T) {
 // TestASegmentIsPackedAgainOnlyWhenMoreHasDied, however much of it is headers. Otherwise every compaction would walk the whole backlog.
 func TestASegmentIsPackedAgainOnlyWhenMoreHasDied(t *testing.T) {
 	for _, percentLive := range []int64{10, 50, 80} {
-		s := book(40, segmentBytes/4)
+		s := book(40, SegmentBytes/4)
 		for _, g := range s.Snapshot() {
 			s.Account(g.First, g.Bytes*percentLive/100)
 		}
@@ -187,34 +187,34 @@ func sharedBy(s *Segments, index uint64, bytes, queues, of int64) {
 
 // TestABacklogOfManyQueuesHidesNoOtherGarbage, also if nothing is discounted, as in format 2.
 func TestABacklogOfManyQueuesHidesNoOtherGarbage(t *testing.T) {
-	s := book(40, segmentBytes)
+	s := book(40, SegmentBytes)
 	for index := uint64(1); index <= 40; index++ {
-		s.Account(index, segmentBytes*(1+99*int64(index%2)))
+		s.Account(index, SegmentBytes*(1+99*int64(index%2)))
 	}
 	s.Join(40)
 	for index := uint64(2); index <= 40; index += 2 {
-		s.Account(index, -segmentBytes)
+		s.Account(index, -SegmentBytes)
 	}
-	if s.Dead() < 20*segmentBytes || s.Needed > s.Bytes/2 {
+	if s.Dead() < 20*SegmentBytes || s.Needed > s.Bytes/2 {
 		t.Errorf("of %d bytes %d are dead and %d needed", s.Bytes, s.Dead(), s.Needed)
 	}
 }
 
 // TestASharedBacklogIsMeasuredOnce, however few of its queues have kept it; and its end is noticed, however small their share was.
 func TestASharedBacklogIsMeasuredOnce(t *testing.T) {
-	const queues, own = 1024, segmentBytes / 64
-	s := book(1, segmentBytes)
-	sharedBy(s, 1, segmentBytes-own, queues, queues)
+	const queues, own = 1024, SegmentBytes / 64
+	s := book(1, SegmentBytes)
+	sharedBy(s, 1, SegmentBytes-own, queues, queues)
 	s.Account(1, own)
 	if len(s.Sparse(1, 0)) > 0 {
 		t.Error("it is sparse while all queues have it")
 	}
-	sharedBy(s, 1, segmentBytes-own, 2-queues, queues)
-	backlog := oplog.Span{Index: 1, Offset: own, Length: segmentBytes - own}
-	if g := s.Measure(1, []oplog.Span{backlog, {Index: 1, Length: own}, backlog}); g.Needed() != segmentBytes || len(s.Sparse(1, 0)) > 0 {
+	sharedBy(s, 1, SegmentBytes-own, 2-queues, queues)
+	backlog := oplog.Span{Index: 1, Offset: own, Length: SegmentBytes - own}
+	if g := s.Measure(1, []oplog.Span{backlog, {Index: 1, Length: own}, backlog}); g.Needed() != SegmentBytes || len(s.Sparse(1, 0)) > 0 {
 		t.Errorf("two queues have it, and %d of %d bytes are needed", g.Needed(), g.Bytes)
 	}
-	sharedBy(s, 1, segmentBytes-own, -2, queues)
+	sharedBy(s, 1, SegmentBytes-own, -2, queues)
 	if len(s.Sparse(1, 0)) != 1 || s.Needed != own {
 		t.Errorf("no queue has it, and %d bytes are needed", s.Needed)
 	}
