@@ -89,14 +89,29 @@ func (r *recorder) apply(what byte, n name, body oplog.Span) {
 		}
 		r.last[n.producer] = n.number
 		r.live[n] = body
-		r.log.Account(body.Index, int64(body.Length))
+		r.account(body, 1)
 		r.told.confirmed(r.group, n)
 		return
 	}
 	if span, ok := r.live[n]; ok {
 		delete(r.live, n)
-		r.log.Account(span.Index, -int64(span.Length))
+		r.account(span, -1)
 		r.told.settled(r.group, n)
+	}
+}
+
+// discounted marks some messages as those that one queue of a fanout has kept: their segments seem sparser than they are.
+func discounted(s oplog.Span) oplog.Span {
+	if s.Index%3 == 0 {
+		s.Discount = s.Length - s.Length/8
+	}
+	return s
+}
+
+func (r *recorder) account(s oplog.Span, sign int64) {
+	r.log.Account(s.Index, sign*int64(s.Length))
+	if log, is := r.log.(oplog.Discounter); is {
+		log.Discount(s.Index, sign*int64(discounted(s).Discount))
 	}
 }
 
@@ -181,7 +196,7 @@ func (r *recorder) Live(from, to uint64, visit func(oplog.Span)) {
 	defer r.mu.Unlock()
 	for _, s := range r.live {
 		if s.Index >= from && s.Index < to {
-			visit(s)
+			visit(discounted(s))
 		}
 	}
 }

@@ -182,9 +182,24 @@ func (l *life) work(p *process, steps int) error {
 	}
 	for range steps {
 		g := l.random.IntN(simGroups)
-		if err := l.step(g, p.logs[g]); err != nil || l.told.over() {
+		if err := errors.Join(l.step(g, p.logs[g]), l.maintain(p, g)); err != nil || l.told.over() {
 			return err
 		}
+	}
+	return nil
+}
+
+// maintain now and then does what alarms, a new key and consumers do to a group between its batches.
+func (l *life) maintain(p *process, g int) error {
+	switch l.random.IntN(40) {
+	case 0, 1, 2:
+		p.host.FreeSpace()
+	case 3:
+		p.host.FreeMemory()
+	case 4:
+		return p.logs[g].(oplog.Renewer).Renew(func([]byte) bool { return true }, func(error) {})
+	case 5, 6:
+		return l.groups[g].readAll()
 	}
 	return nil
 }
