@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -22,6 +24,7 @@ const (
 	ruleStranger  = "nothing comes that was not sent here"
 	ruleExclusive = "a queue that lives with its connection goes with it"
 	ruleBackup    = "a backup has what was confirmed before it, and not acknowledged"
+	ruleOwnFault  = "no node logs a fault in its own code"
 	ruleService   = "when a fault is over, everybody is served"
 )
 
@@ -79,6 +82,19 @@ func (j *judge) fault(f madeFault) {
 	}
 	before := j.gaps[f.kind]
 	j.gaps[f.kind] = gaps{append(before.longest, f.longest.time), max(before.stayed, f.stayed)}
+}
+
+// checkLog looks for faults that a node has found in itself, and got around.
+func (j *judge) checkLog(file string) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		j.breaks(ruleOwnFault, "%v", err)
+	}
+	for line := range strings.Lines(string(text)) {
+		if strings.Contains(line, "please report this") {
+			j.breaks(ruleOwnFault, "%s: %s", file, strings.TrimSpace(line))
+		}
+	}
 }
 
 // report runs the final checks, and prints the results.

@@ -98,6 +98,9 @@ func run(o *options) (broken int, err error) {
 	if err != nil {
 		c.dump()
 	}
+	for _, n := range c.nodes {
+		j.checkLog(n.log)
+	}
 	broken = j.report(os.Stdout, w.courses)
 	if broken == 0 && o.keep == "" {
 		c.stop()
