@@ -68,6 +68,7 @@ func (f *failing) fails() (next *life, end error) {
 		f.groups = append(f.groups, newRecorder(g, f.told))
 	}
 	f.ended, f.left, f.told.ended = sync.Once{}, nil, false
+	f.mayHang = true
 	f.percent = 100 // the process ends, the machine goes on
 	f.ops.Store(1 + int64(f.random.ExpFloat64()*100))
 	fatal := func(err error) {

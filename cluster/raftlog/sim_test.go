@@ -51,6 +51,7 @@ type life struct {
 	percent int
 	ended   sync.Once
 	groups  []*recorder
+	mayHang bool // the process is to end within a write, and keeps the store's locks: whoever asks the store would wait for ever
 }
 
 func newLife(seed uint64) *life {
@@ -191,6 +192,9 @@ func (l *life) work(p *process, steps int) error {
 
 // maintain now and then does what alarms, a new key and consumers do to a group between its batches.
 func (l *life) maintain(p *process, g int) error {
+	if l.mayHang {
+		return nil
+	}
 	switch l.random.IntN(40) {
 	case 0, 1, 2:
 		p.host.FreeSpace()
