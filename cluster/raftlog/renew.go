@@ -25,8 +25,9 @@ type renewal struct {
 const (
 	// renewRound is about how many bytes of the log are processed between two tasks of the applier.
 	renewRound = 1 << 20
-	// renewRest: the pause after a round is this many times the round's duration.
-	renewRest = 4
+	// renewRest: the pause after a round is this many times the round's duration, up to renewRestMost: a disk or the process may have hung.
+	renewRest     = 4
+	renewRestMost = 10 * time.Second
 )
 
 var errRenewal = errors.New("another member has sent everything anew")
@@ -61,7 +62,7 @@ func (a *applier) renew(r *renewal) {
 		r.done(err)
 		return
 	}
-	h, rest := a.member.host, renewRest*time.Since(began)
+	h, rest := a.member.host, min(renewRest*time.Since(began), renewRestMost)
 	h.running.Go(func() { // the group serves meanwhile
 		h.Store.MakeRoom()
 		time.AfterFunc(rest, func() {

@@ -3,8 +3,10 @@ package raftlog
 import (
 	"errors"
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -83,6 +85,20 @@ func TestWhatARenewalReplacesCanBeFreed(t *testing.T) {
 		synctest.Wait()
 		if after := n.store.DB.Metrics().BlobFiles.LiveSize; after > before*3/2 {
 			t.Errorf("%d bytes have become %d", before, after)
+		}
+	})
+}
+
+// TestARenewalGoesOnSoonAfterAFreeze, which it must not take for the work of a round.
+func TestARenewalGoesOnSoonAfterAFreeze(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const frozen = time.Hour
+		b := newBursts(t, 9, neverDue)
+		began, done := time.Now(), make(chan error, 1)
+		freeze := sync.OnceFunc(func() { synctest.Sleep(frozen) })
+		must(t, b.log.(oplog.Renewer).Renew(func([]byte) bool { freeze(); return false }, func(err error) { done <- err }))
+		if err := <-done; err != nil || time.Since(began) > frozen+time.Minute {
+			t.Errorf("it ends %v after the freeze: %v", time.Since(began)-frozen, err)
 		}
 	})
 }

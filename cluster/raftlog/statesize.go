@@ -28,7 +28,7 @@ func (a *applier) measureState() int64 {
 	clock, c := a.member.host.Clock, counter{w: io.Discard}
 	began := clock()
 	_ = a.machine.Snapshot(&c) // writing it reports the error
-	a.size.tookMs = clock() - began
+	a.size.tookMs = min(clock()-began, 2*a.size.tookMs+watchMs) // the process may have been frozen meanwhile
 	a.noteState(c.n)
 	return c.n
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -22,6 +23,7 @@ type growing struct {
 	burstLog
 	clock     *atomic.Int64
 	measuring int64 // milliseconds that its snapshots have taken
+	frozenMs  int64 // how long the process stands still in the next one
 }
 
 func (m *growing) Apply(list []oplog.Entry) {
@@ -36,8 +38,8 @@ func (m *growing) Apply(list []oplog.Entry) {
 
 func (m *growing) Snapshot(w io.Writer) error {
 	ms := int64(len(m.state) / growthBytes * growthMs / 20)
-	m.clock.Add(ms)
-	m.measuring += ms
+	m.clock.Add(ms + m.frozenMs)
+	m.measuring, m.frozenMs = m.measuring+ms, 0
 	return m.burstLog.Snapshot(w)
 }
 
@@ -99,6 +101,24 @@ func TestAStateIsNotMeasuredOnAnEmptyDisk(t *testing.T) {
 		}
 		if groups[0].written > 0 {
 			t.Error("it is measured")
+		}
+	})
+}
+
+// TestAFreezeDoesNotPutOffTheNextMeasurement for ten times as long: the alarm would outlast a purge by as much.
+func TestAFreezeDoesNotPutOffTheNextMeasurement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, groups := startGrowing(t, ampleRoom)
+		m := groups[0]
+		for m.frozenMs = time.Hour.Milliseconds(); m.frozenMs > 0; {
+			m.apply(t, 0)
+		}
+		m.apply(t, 1)
+		n.now.Add(time.Second.Milliseconds())
+		n.host.FreeSpace()
+		synctest.Wait()
+		if _, ample := n.host.SnapshotRoom(); ample > 0 {
+			t.Errorf("%d bytes for an empty state", ample)
 		}
 	})
 }
