@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/md5" //nolint:gosec // RabbitMQ's oldest hashes must verify
 	"crypto/pbkdf2"
 	"crypto/rand"
@@ -40,6 +41,13 @@ type slowHash struct {
 	took   atomic.Int64 // duration of the last hash, in nanoseconds; 0: none yet
 }
 
+// A process that is frozen during a hash must not make every wrong password take as long. So the duration that is recorded is at most
+// tookFirstMost at first, and then tookGrowth times the one before.
+const (
+	tookFirstMost = 5 * time.Second
+	tookGrowth    = 4
+)
+
 // Bytes of a slowHash's salt and key.
 const slowSalt, slowKey = 16, 32
 
@@ -62,7 +70,7 @@ func (s *slowHash) sum(password string, salt []byte) ([]byte, error) {
 	defer func() { <-slowPlaces }()
 	began := time.Now()
 	key, err := s.derive(password, salt)
-	s.took.Store(int64(time.Since(began)))
+	s.took.Store(min(int64(time.Since(began)), cmp.Or(tookGrowth*s.took.Load(), int64(tookFirstMost))))
 	return key, err
 }
 

@@ -255,3 +255,20 @@ func TestUnknownUsersTakeTheTimeOfKnownOnes(t *testing.T) {
 		t.Errorf("picked %v", seen)
 	}
 }
+
+// TestAFreezeDuringAHashDoesNotHoldUpLaterLogins: each wrong password would keep the others waiting for as long as the process stood still.
+func TestAFreezeDuringAHashDoesNotHoldUpLaterLogins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const usual, frozen = 25 * time.Millisecond, time.Hour
+		var takes time.Duration
+		s := &slowHash{derive: func(string, []byte) ([]byte, error) { synctest.Sleep(takes); return nil, nil }}
+		for i, step := range []struct{ takes, imitated time.Duration }{
+			{frozen, 5 * time.Second}, {usual, usual}, {frozen, 4 * usual}, {usual, usual}, {3 * usual, 3 * usual},
+		} {
+			takes = step.takes
+			if _, err := s.sum("secret", nil); err != nil || time.Duration(s.took.Load()) != step.imitated {
+				t.Errorf("after hash %d a wrong password takes %v, not %v; %v", i, time.Duration(s.took.Load()), step.imitated, err)
+			}
+		}
+	})
+}
