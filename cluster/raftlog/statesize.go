@@ -28,7 +28,8 @@ func (a *applier) measureState() int64 {
 	clock, c := a.member.host.Clock, counter{w: io.Discard}
 	began := clock()
 	_ = a.machine.Snapshot(&c) // writing it reports the error
-	a.size.tookMs = min(clock()-began, 2*a.size.tookMs+watchMs) // the process may have been frozen meanwhile
+	// The process may have been frozen meanwhile.
+	a.size.tookMs = min(clock()-began, 2*a.size.tookMs+watchMs)
 	a.noteState(c.n)
 	return c.n
 }
