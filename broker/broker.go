@@ -194,6 +194,7 @@ func (b *Broker) watch(memory, disk uint64) {
 	c := &b.config
 	b.bounds.Store(&[2]uint64{memory, disk})
 	b.budgets.Resize(memory)
+	auth.LimitHashes(memory)
 	ctx, stop := context.WithCancel(b.running)
 	ended := make(chan struct{})
 	b.mu.Lock()

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/crypto/argon2"
 
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -51,10 +52,13 @@ const (
 // Bytes of a slowHash's salt and key.
 const slowSalt, slowKey = 16, 32
 
+// argon2Bytes is the memory of one hash with argon2id.
+const argon2Bytes = 19 << 20
+
 var slow = map[string]*slowHash{
 	Argon2: {derive: func(password string, salt []byte) ([]byte, error) {
-		const passes, memoryKiB, threads = 2, 19 << 10, 1
-		return argon2.IDKey([]byte(password), salt, passes, memoryKiB, threads, slowKey), nil
+		const passes, threads = 2, 1
+		return argon2.IDKey([]byte(password), salt, passes, argon2Bytes>>10, threads, slowKey), nil
 	}},
 	PBKDF2: {derive: func(password string, salt []byte) ([]byte, error) {
 		const iterations = 600_000
@@ -62,12 +66,24 @@ var slow = map[string]*slowHash{
 	}},
 }
 
-// slowPlaces limits concurrent slow hashes: a flood of logins queues instead of taking all processors, and 19 MiB each with argon2id.
-var slowPlaces = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+// hashing is the memory of the slow hashes in progress in this process. A flood of logins queues for it, instead of taking all cores or all memory.
+var hashing limits.Budget
+
+func init() { LimitHashes(0) }
+
+// LimitHashes sets how many slow hashes the process computes at a time: as many as half of its cores, and as fit into the share that
+// hashes have of this much memory; 0: memory sets no limit. One is always allowed.
+func LimitHashes(memory uint64) {
+	bytes := uint64(runtime.GOMAXPROCS(0)/2) * argon2Bytes
+	if memory > 0 {
+		bytes = min(bytes, memory/limits.HashesPart)
+	}
+	hashing.Resize(int64(max(bytes, argon2Bytes)))
+}
 
 func (s *slowHash) sum(password string, salt []byte) ([]byte, error) {
-	slowPlaces <- struct{}{}
-	defer func() { <-slowPlaces }()
+	hashing.Wait(argon2Bytes, nil)
+	defer hashing.Return(argon2Bytes)
 	began := time.Now()
 	key, err := s.derive(password, salt)
 	s.took.Store(min(int64(time.Since(began)), cmp.Or(tookGrowth*s.took.Load(), int64(tookFirstMost))))
@@ -142,7 +158,7 @@ func fakeVerify(algorithm, password string) {
 		verify(&topology.UserRecord{Algorithm: algorithm, PasswordHash: "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}, password)
 		return
 	}
-	slowPlaces <- struct{}{}
+	hashing.Wait(argon2Bytes, nil)
+	defer hashing.Return(argon2Bytes)
 	<-time.After(time.Duration(s.took.Load()))
-	<-slowPlaces
 }

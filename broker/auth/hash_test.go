@@ -3,7 +3,9 @@ package auth
 import (
 	"encoding/base64"
 	"errors"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -126,28 +128,33 @@ func TestArgon2RecordIsSaltAndKey(t *testing.T) {
 	}
 }
 
-// TestDearHashesTakeTurns: the memory of an argon2id hash is needed as often as there are places, not as there are logins.
-func TestDearHashesTakeTurns(t *testing.T) {
-	w := newWorld(t)
-	w.user("u", "secret", Argon2)
-	for range cap(slowPlaces) {
-		slowPlaces <- struct{}{}
-	}
-	done := make(chan error, 1)
-	go func() {
-		_, err := w.login("u", "secret")
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		t.Fatalf("did not wait for its turn: %v", err)
-	default:
-	}
-	for range cap(slowPlaces) {
-		<-slowPlaces
-	}
-	if err := <-done; err != nil {
-		t.Error(err)
+// TestSlowHashesTakeTurns: however many log in, their hashes take at most half of the cores and an eighth of the memory. A container may have
+// little memory and all cores of its host.
+func TestSlowHashesTakeTurns(t *testing.T) {
+	const logins, each, imitated = 64, time.Second, "imitated"
+	slow[imitated] = &slowHash{derive: func(string, []byte) ([]byte, error) { synctest.Sleep(each); return nil, nil }}
+	defer delete(slow, imitated)
+	defer LimitHashes(0)
+	defer runtime.SetDefaultGOMAXPROCS()
+	for _, c := range []struct {
+		cores  int
+		memory uint64
+		atOnce time.Duration
+	}{{1, 0, 1}, {4, 0, 2}, {64, 0, 32}, {64, 64 << 30, 32}, {64, 640 << 20, 4}, {64, 100 << 20, 1}, {64, 1, 1}} {
+		runtime.GOMAXPROCS(c.cores)
+		LimitHashes(c.memory)
+		synctest.Test(t, func(t *testing.T) {
+			var all sync.WaitGroup
+			began := time.Now()
+			for range logins / 2 {
+				all.Go(func() { _, _ = Hash(imitated, "secret") }) // it cannot fail
+				all.Go(func() { fakeVerify(imitated, "guess") })
+			}
+			all.Wait()
+			if took := time.Since(began); took != logins*each/c.atOnce {
+				t.Errorf("%d cores and %d MiB: %d hashes of %v took %v, want %d at once", c.cores, c.memory>>20, logins, each, took, c.atOnce)
+			}
+		})
 	}
 }
 

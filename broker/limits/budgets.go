@@ -33,6 +33,9 @@ const (
 	messagePart      = 16
 )
 
+// HashesPart is the divisor for the share of password hashes, which all brokers of a process have in common (auth.LimitHashes).
+const HashesPart = 8
+
 // loggingBytes is how many bytes of large messages are submitted to logs at a time. It bounds what other publishers may have to wait behind.
 const loggingBytes = 24 << 20
 
