@@ -19,6 +19,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -29,7 +30,7 @@ const crowdBytes = 512 << 20
 const crowdPatience = 10 * time.Second
 
 // TestACrowd asks a broker for more than its memory, each in its own way. It never takes more than it was given, and a client that behaves
-// does not notice.
+// does not notice. That holds with few cores and with many, since a container may have little memory and all cores of its host.
 func TestACrowd(t *testing.T) {
 	if testing.Short() || len(buildFlags) > 0 {
 		t.Skip("long, and for a broker without the race detector, which has its own need for memory")
@@ -45,8 +46,14 @@ func TestACrowd(t *testing.T) {
 		"16 that take 24 MiB each by HTTP":                 takeByHTTP,
 		"300 consumers that do not read":                   consumeNothing,
 		"400 that publish small messages without a pause":  publishSmall,
+		"100 users who log in for the first time":          logIn,
 	} {
-		t.Run(name, func(t *testing.T) { pressed(t, load) })
+		for _, cores := range []string{"2", "192"} {
+			t.Run(name+" on "+cores+" cores", func(t *testing.T) {
+				t.Setenv("GOMAXPROCS", cores)
+				pressed(t, load)
+			})
+		}
 	}
 }
 
@@ -305,17 +312,14 @@ func askFor(what string) func(t *testing.T, p *process, good *behaving) {
 	return func(t *testing.T, p *process, good *behaving) { ask(t, p, good, what) }
 }
 
-func ask(t *testing.T, p *process, good *behaving, what string) {
-	api := p.api()
-	var queues []map[string]any
-	for i := range 20000 {
-		queues = append(queues, map[string]any{"name": fmt.Sprint("queue-of-some-service-", i), "vhost": "/", "durable": true, "arguments": map[string]any{}})
-	}
-	body, err := json.Marshal(map[string]any{"queues": queues})
+// define imports definitions of one kind.
+func define(t *testing.T, p *process, kind string, objects []map[string]any) {
+	t.Helper()
+	body, err := json.Marshal(map[string]any{kind: objects})
 	if err != nil {
 		t.Fatal(err)
 	}
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+api+"/api/definitions", bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+p.api()+"/api/definitions", bytes.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -326,6 +330,41 @@ func ask(t *testing.T, p *process, good *behaving, what string) {
 		t.Fatal(err, response)
 	}
 	_ = response.Body.Close()
+}
+
+// logIn has many users log in at once. Each needs a hash of argon2id, and its memory.
+func logIn(t *testing.T, p *process, _ *behaving) {
+	hash, err := auth.Hash(auth.Argon2, "secret")
+	must(t, err)
+	var users []map[string]any
+	for i := range 100 {
+		users = append(users, map[string]any{"name": fmt.Sprint("user", i), "password_hash": hash, "hashing_algorithm": auth.Argon2, "tags": "management"})
+	}
+	define(t, p, "users", users)
+	api := p.api()
+	var all sync.WaitGroup
+	for _, user := range users {
+		all.Go(func() {
+			response, err := http.Get(fmt.Sprintf("http://%s:secret@%s/api/whoami", user["name"], api))
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			if _ = response.Body.Close(); response.StatusCode != http.StatusOK {
+				t.Errorf("%s: %s", user["name"], response.Status)
+			}
+		})
+	}
+	all.Wait()
+}
+
+func ask(t *testing.T, p *process, good *behaving, what string) {
+	api := p.api()
+	var queues []map[string]any
+	for i := range 20000 {
+		queues = append(queues, map[string]any{"name": fmt.Sprint("queue-of-some-service-", i), "vhost": "/", "durable": true, "arguments": map[string]any{}})
+	}
+	define(t, p, "queues", queues)
 	good.longest.Store(0) // an import is no crowd
 	for i := range 300 {
 		conn, err := net.Dial("tcp", api)

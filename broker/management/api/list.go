@@ -298,7 +298,10 @@ func (l *List) stream(w io.Writer, indexes []int, columns [][]string) {
 }
 
 // buildSlots limits how many lists build objects concurrently, so that they do not delay messages.
-var buildSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
+var buildSlots = make(chan struct{}, min(runtime.GOMAXPROCS(0), buildSlotsMost))
+
+// buildSlotsMost bounds the memory of those objects on a host with many cores.
+const buildSlotsMost = 8
 
 // slotPatience is how long a list keeps its build slot while it waits.
 const slotPatience = 50 * time.Millisecond
