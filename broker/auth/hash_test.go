@@ -132,7 +132,7 @@ func TestArgon2RecordIsSaltAndKey(t *testing.T) {
 // little memory and all cores of its host.
 func TestSlowHashesTakeTurns(t *testing.T) {
 	const logins, each, imitated = 64, time.Second, "imitated"
-	slow[imitated] = &slowHash{derive: func(string, []byte) ([]byte, error) { synctest.Sleep(each); return nil, nil }}
+	slow[imitated] = &slowHash{derive: func(string, []byte) ([]byte, error) { <-time.After(each); return nil, nil }}
 	defer delete(slow, imitated)
 	defer LimitHashes(0)
 	defer runtime.SetDefaultGOMAXPROCS()

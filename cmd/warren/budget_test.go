@@ -5,6 +5,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -151,4 +152,18 @@ func (p *process) awaitReady(queue string, least int) (ready int) {
 		return ready >= least
 	})
 	return ready
+}
+
+// TestNoHugePages: with them, the kernel would take back the memory that a broker has released.
+func TestNoHugePages(t *testing.T) {
+	p := run(t, t.TempDir(), "--ephemeral")
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	must(t, err)
+	_, rest, told := strings.Cut(string(status), "THP_enabled:")
+	if !told {
+		t.Skip("this kernel does not say whether a process gets huge pages")
+	}
+	if strings.Fields(rest)[0] != "0" {
+		t.Error("the broker may get transparent huge pages")
+	}
 }

@@ -60,6 +60,7 @@ type program struct {
 // serve runs a broker until it is told to stop.
 func serve(args []string, from settings.Sources) (err error) {
 	budget.DeferCollection()
+	budget.AvoidHugePages()
 	configure.IgnoreProxies()
 	var rest []string
 	if from.Flags, rest, err = settings.ReadFlags(args); err != nil {

@@ -3,7 +3,7 @@
 //  1. Memory reads from the settings how many bytes the process aims to use.
 //  2. LimitHeap and a Pacer keep Go's collector within them.
 //  3. SizeStore and SizeLog give caches their shares; FitDisk and FitFiles make the store fit a small machine.
-//  4. ReleaseProgram gives back the pages of the executable that only the start has needed.
+//  4. ReleaseProgram gives back the pages of the executable that only the start has needed; AvoidHugePages keeps freed pages free.
 package budget
 
 import (

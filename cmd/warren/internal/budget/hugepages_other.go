@@ -1,0 +1,6 @@
+//go:build !linux
+
+package budget
+
+// AvoidHugePages does nothing on this system.
+func AvoidHugePages() {}
