@@ -12,7 +12,8 @@ FUZZTIME ?= 20s
 GOLANGCI    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 
-TOOLS   := $(CURDIR)/.cache/bin
+# Paths are relative, and $$PWD is quoted: make and the shell would split a checkout's path at its spaces.
+TOOLS   := .cache/bin
 MODULES := $(dir $(wildcard go.mod compat-tests/*/go.mod))
 
 # The race detector needs a C compiler, the release does not: Go says whether it has found one.
@@ -121,26 +122,26 @@ nightly: portable test-32 test-packages test-long test-encrypted test-whole upgr
 
 # The version that users have. Its programs are built from the repository's history.
 RELEASED := 71c9585
-BEFORE   := $(CURDIR)/.cache/$(RELEASED)
+BEFORE   := .cache/$(RELEASED)
 $(BEFORE)/warren: broker/queue/testdata/replay/main.go
 	rm -rf $(BEFORE) && mkdir -p $(BEFORE)/tree/cmd/replay
 	git archive $(RELEASED) | tar -x -C $(BEFORE)/tree
 	cp $< $(BEFORE)/tree/cmd/replay
-	cd $(BEFORE)/tree && CGO_ENABLED=0 $(GO) build -trimpath -o $(BEFORE)/ ./cmd/warren ./cmd/replay
+	cd $(BEFORE)/tree && CGO_ENABLED=0 $(GO) build -trimpath -o ../ ./cmd/warren ./cmd/replay
 	rm -rf $(BEFORE)/tree
 
 ## upgrade-test: a broker and a cluster of the released version are brought to this one under load, back, and up again; one log is fed to both versions
 upgrade-test: $(BEFORE)/warren
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./broker/queue/testdata/replay
-	$(GO) test -run TestTheReleased -v -count=1 ./broker/queue -args -replay-before $(BEFORE)/replay -replay-now $(CURDIR)/bin/replay
-	$(GO) test -run 'TestUpgrade' -v -count=1 -timeout 20m ./cmd/warren -args -released $<
+	$(GO) test -run TestTheReleased -v -count=1 ./broker/queue -args -replay-before "$$PWD/$(BEFORE)/replay" -replay-now "$$PWD/bin/replay"
+	$(GO) test -run 'TestUpgrade' -v -count=1 -timeout 20m ./cmd/warren -args -released "$$PWD/$<"
 
 ## directory: the data directory of the released version that tests open for ever; FORMAT=N is its format
 directory: $(BEFORE)/warren
-	MAKE_DIRECTORY=$(FORMAT) $(GO) test -run TestMakeADirectory -count=1 ./cmd/warren -args -released $<
+	MAKE_DIRECTORY=$(FORMAT) $(GO) test -run TestMakeADirectory -count=1 ./cmd/warren -args -released "$$PWD/$<"
 
 history: build
-	cd compat-tests/go && $(GO) vet ./history && $(GO) test ./history && $(GO) build -o $(CURDIR)/bin/ ./history
+	cd compat-tests/go && $(GO) vet ./history && $(GO) test ./history && $(GO) build -o ../../bin/ ./history
 
 # How long check-history makes faults, with one node and with three.
 HISTORY ?= 40s 80s
@@ -166,7 +167,7 @@ disk:
 ## bench-peers: Warren and other brokers that run here get the same loads in turns; PEERS="RabbitMQ=amqp://guest:guest@127.0.0.1:5673=PID", ROUNDS=3
 ROUNDS ?= 3
 bench-peers: build
-	cd compat-tests/go && $(GO) test ./peers && $(GO) build -o $(CURDIR)/bin/ ./peers
+	cd compat-tests/go && $(GO) test ./peers && $(GO) build -o ../../bin/ ./peers
 	rm -f bin/peers.jsonl
 	bin/peers -rounds $(ROUNDS) -table docs/performance.md -details docs/comparison.md -chart docs/pictures/peers.svg $(PEERS)
 
@@ -215,8 +216,8 @@ portable:
 
 ## lint: every module by .golangci.yml, superfluous requirements, generated files, known vulnerabilities, and the scripts of the page
 lint: $(TOOLS)/golangci-lint vulncheck lint-page
-	@set -e; for module in $(MODULES); do \
-		echo "golangci-lint in $$module"; (cd $$module && $(TOOLS)/golangci-lint run && $(GO) mod tidy -diff); \
+	@set -e; linter="$$PWD/$<"; for module in $(MODULES); do \
+		echo "golangci-lint in $$module"; (cd $$module && "$$linter" run && $(GO) mod tidy -diff); \
 	done
 	@set -e; cp protocol/methods_gen.go .cache/methods_gen.go; $(GO) generate ./...; \
 		cmp protocol/methods_gen.go .cache/methods_gen.go || { echo "make generate was forgotten"; exit 1; }
@@ -232,7 +233,7 @@ vulncheck: $(TOOLS)/govulncheck
 
 # The page is checked with what npm has, which stays out of it: it is served as it is written.
 PAGE       := cmd/warren/internal/page
-PAGE_TOOLS := $(CURDIR)/.cache/page
+PAGE_TOOLS := .cache/page
 $(PAGE_TOOLS)/node_modules/.bin: $(PAGE)/check/package.json $(PAGE)/check/package-lock.json
 	@source compat-tests/lib.sh && require_node
 	mkdir -p $(PAGE_TOOLS) && cp $^ $(PAGE_TOOLS)
@@ -244,7 +245,7 @@ lint-page: $(PAGE_TOOLS)/node_modules/.bin
 	$</tsc -p $(PAGE)/check
 	$</eslint --config $(PAGE)/check/eslint.config.js $(PAGE)
 
-page-test page-pictures page-speed: export NODE_PATH = $(PAGE_TOOLS)/node_modules
+page-test page-pictures page-speed: export NODE_PATH = $(CURDIR)/$(PAGE_TOOLS)/node_modules
 ## page-test: what people do on the page, done in a browser; FILES_HERE=1 takes the page's files from here and not from the last build
 page-test: build $(PAGE_TOOLS)/node_modules/.bin
 	node --test --test-reporter=spec $(PAGE)/check/*.test.js
@@ -259,11 +260,11 @@ page-speed: build $(PAGE_TOOLS)/node_modules/.bin
 
 # Built again when the versions above change.
 $(TOOLS)/golangci-lint: Makefile
-	GOBIN=$(TOOLS) $(GO) install $(GOLANGCI)
+	GOBIN="$$PWD/$(TOOLS)" $(GO) install $(GOLANGCI)
 	@touch $@
 
 $(TOOLS)/govulncheck: Makefile
-	GOBIN=$(TOOLS) $(GO) install $(GOVULNCHECK)
+	GOBIN="$$PWD/$(TOOLS)" $(GO) install $(GOVULNCHECK)
 	@touch $@
 
 ## bench: all benchmarks; BENCH=Publish for some

@@ -266,3 +266,17 @@ func TestOnlyTestsAskForShort(t *testing.T) {
 		}
 	}
 }
+
+// TestMakeSplitsNoPath: a checkout may lie in a directory with a space in its name. Half of that in a recipe's rm -rf is another directory.
+func TestMakeSplitsNoPath(t *testing.T) {
+	text, err := os.ReadFile("../Makefile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	absolute := regexp.MustCompile(`\$\((CURDIR|PWD|abspath|realpath)\b|[^"]\$\$PWD`)
+	for line := range strings.Lines(string(text)) {
+		if absolute.MatchString(line) && !strings.Contains(line, ": export ") && !strings.HasPrefix(line, "#") {
+			t.Errorf(`use a relative path, or "$$PWD/...": %s`, line)
+		}
+	}
+}
