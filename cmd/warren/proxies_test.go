@@ -15,8 +15,10 @@ func TestTheProxyOfTheEnvironment(t *testing.T) {
 	spans := &receiver{}
 	proxy, service := httptest.NewServer(spans), newJudge(t, fair)
 	defer proxy.Close()
-	t.Setenv("HTTP_PROXY", proxy.URL)
-	t.Setenv("NO_PROXY", "example.invalid")
+	for name, value := range map[string]string{"HTTP_PROXY": proxy.URL, "NO_PROXY": "example.invalid"} {
+		t.Setenv(name, value)
+		t.Setenv(strings.ToLower(name), value)
+	}
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "10")
 	dir := t.TempDir()
 	service.URL = "http://LocalHost" + service.URL[strings.LastIndex(service.URL, ":"):]
