@@ -64,9 +64,7 @@ func (m *Monitor) Run(ctx context.Context) {
 				m.checkMemory()
 			}
 		case <-m.DiskFilling:
-			if !m.Alarms.Raised(Disk) {
-				m.checkDisk()
-			}
+			m.diskFilled()
 		case <-ctx.Done():
 			return
 		}
@@ -158,8 +156,39 @@ func (m *Monitor) relieve() bool {
 		return false
 	}
 	m.relieved = 0
-	m.Relieve()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		m.Relieve()
+	}()
+	m.watchUntil(done)
 	return true
+}
+
+// overShare sets the margin, 1/overShare of the limit, beyond which the memory alarm does not wait for Relieve.
+const overShare = 8
+
+// watchUntil raises the alarms that cannot wait for Relieve to be done. With a large heap that takes seconds, and publishers go on.
+func (m *Monitor) watchUntil(done <-chan struct{}) {
+	for {
+		select {
+		case <-done:
+			return
+		case <-m.MemoryFilling:
+			if used, err := m.Memory(); err == nil && used > m.MemoryLimit+m.MemoryLimit/overShare {
+				m.setAlarm(Memory, nil, true, used, m.MemoryLimit)
+			}
+		case <-m.DiskFilling:
+			m.diskFilled()
+		}
+	}
+}
+
+// diskFilled checks the disk after more was written to it, unless its alarm is raised.
+func (m *Monitor) diskFilled() {
+	if !m.Alarms.Raised(Disk) {
+		m.checkDisk()
+	}
 }
 
 func (m *Monitor) setAlarm(k Kind, err error, low bool, have, limit uint64) {

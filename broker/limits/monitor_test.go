@@ -103,6 +103,47 @@ func TestNoRateOutrunsAnAlarm(t *testing.T) {
 	})
 }
 
+// TestAlarmsDoNotWaitForASlowCollection: publishers go on meanwhile. Memory just above its limit does wait, since that may be garbage.
+func TestAlarmsDoNotWaitForASlowCollection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var used, free atomic.Uint64
+		used.Store(801)
+		free.Store(801)
+		memory, disk, collected := make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
+		m := &Monitor{
+			Alarms: &Alarms{}, Logger: zerolog.Nop(), MemoryLimit: 800, DiskLimit: 800, MemoryFilling: memory, DiskFilling: disk,
+			Memory: func() (uint64, error) { return used.Load(), nil }, DiskFree: func() (uint64, error) { return free.Load(), nil },
+			Relieve: func() { <-collected },
+		}
+		go m.Run(t.Context())
+		synctest.Wait()
+		for _, step := range []struct {
+			used, free uint64
+			raised     bool
+		}{{900, 800, false}, {901, 799, true}} {
+			used.Store(step.used)
+			free.Store(step.free)
+			signal(memory)
+			signal(disk)
+			if synctest.Wait(); m.Alarms.Raised(Memory) != step.raised || m.Alarms.Raised(Disk) != step.raised {
+				t.Errorf("%+v: the memory alarm is %v, the disk alarm %v", step, m.Alarms.Raised(Memory), m.Alarms.Raised(Disk))
+			}
+		}
+		used.Store(700)
+		close(collected)
+		if synctest.Wait(); m.Alarms.Raised(Memory) {
+			t.Error("the memory alarm outlasts a collection that has freed enough")
+		}
+	})
+}
+
+func signal(filling chan<- struct{}) {
+	select {
+	case filling <- struct{}{}:
+	default:
+	}
+}
+
 // TestMemoryIsWatchedWhileTheDiskFillsUp, which a small disk does all the time.
 func TestMemoryIsWatchedWhileTheDiskFillsUp(t *testing.T) {
 	free, used := uint64(diskSpeed/8), uint64(0)
