@@ -313,8 +313,9 @@ linters:
              github.com/warrenmq/warren/store/pemfile$]}
         broker-auth:
           {list-mode: lax, files: ["**/broker/auth/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/topology$,
-             github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/limits$,
+             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
+             github.com/warrenmq/warren/store/oplog$]}
         broker-auth-cached:
           {list-mode: lax, files: ["**/broker/auth/cached/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/auth/cached$,
