@@ -135,11 +135,11 @@ func TestSlowHashesTakeTurns(t *testing.T) {
 	slow[imitated] = &slowHash{derive: func(string, []byte) ([]byte, error) { <-time.After(each); return nil, nil }}
 	defer delete(slow, imitated)
 	defer LimitHashes(0)
-	defer runtime.SetDefaultGOMAXPROCS()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	for _, c := range []struct {
 		cores  int
 		memory uint64
-		atOnce time.Duration
+		atOnce int
 	}{{1, 0, 1}, {4, 0, 2}, {64, 0, 32}, {64, 64 << 30, 32}, {64, 640 << 20, 4}, {64, 100 << 20, 1}, {64, 1, 1}} {
 		runtime.GOMAXPROCS(c.cores)
 		LimitHashes(c.memory)
@@ -151,7 +151,7 @@ func TestSlowHashesTakeTurns(t *testing.T) {
 				all.Go(func() { fakeVerify(imitated, "guess") })
 			}
 			all.Wait()
-			if took := time.Since(began); took != logins*each/c.atOnce {
+			if took := time.Since(began); took != time.Duration(logins/c.atOnce)*each {
 				t.Errorf("%d cores and %d MiB: %d hashes of %v took %v, want %d at once", c.cores, c.memory>>20, logins, each, took, c.atOnce)
 			}
 		})
