@@ -21,6 +21,7 @@ x-node: &node
     start_period: 60s
   ulimits:
     nofile: 1048576
+  user: rabbitmq # root without capabilities could neither read the authority nor become this user
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
