@@ -375,6 +375,9 @@ func (l *loading) put(s *Setting, key, value, where string, from origin) error {
 		}
 		return &ParseError{where, fmt.Sprintf("%s: %s %s", key, shown, err)}
 	}
+	if old := l.values.set[key]; key == "data_dir" && old.from == fromFile && from != fromFile && filepath.Clean(old.Text) != filepath.Clean(value) {
+		l.warn("%s: data_dir = %s has no effect: %s puts the data in %s", old.Where, old.Text, where, value) // a service's flag is easily overlooked
+	}
 	l.values.set[key] = Value{Key: key, Text: value, Where: where, Setting: s, from: from}
 	return nil
 }

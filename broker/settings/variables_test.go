@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -39,5 +40,27 @@ func TestLevelsInTheFileOfVariablesOverrideTheConfiguration(t *testing.T) {
 	v := load(t, Sources{EnvFile: filepath.Join(dir, "env"), Files: []string{filepath.Join(dir, "c.conf")}})
 	if got := v.Text("log.default.level"); got != "debug" || len(v.Warnings) != 0 {
 		t.Errorf("level %q, warnings %q", got, v.Warnings)
+	}
+}
+
+// TestADataDirectoryThatIsOverruledIsToldOf, if a file has named another: the data would fill a disk that was not meant for them.
+func TestADataDirectoryThatIsOverruledIsToldOf(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "warren.conf")
+	if err := os.WriteFile(file, []byte("data_dir = /first\ndata_dir = /big\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		from    Sources
+		warning string
+	}{
+		{Sources{Files: []string{file}}, ""},
+		{Sources{Files: []string{file}, Flags: map[string]string{"data_dir": "/big/"}}, ""},
+		{Sources{Environ: []string{"WARREN_DATA_DIR=/big"}, Flags: map[string]string{"data_dir": "/small"}}, ""},
+		{Sources{Files: []string{file}, Flags: map[string]string{"data_dir": "/small"}}, file + ":2: data_dir = /big has no effect: --data-dir puts the data in /small"},
+		{Sources{Files: []string{file}, Environ: []string{"WARREN_DATA_DIR=/small"}}, file + ":2: data_dir = /big has no effect: WARREN_DATA_DIR puts the data in /small"},
+	} {
+		if got := strings.Join(load(t, c.from).Warnings, "; "); got != c.warning {
+			t.Errorf("%+v: %q, not %q", c.from, got, c.warning)
+		}
 	}
 }
