@@ -36,7 +36,7 @@ func control(tool string, args []string, from settings.Sources) int {
 		}
 		return ctl.Run(i)
 	}
-	i.Socket, i.ClusterAddress = localSocket(values, serviceSocket, serverSocket), clusterAddress(values)
+	i.Socket, i.ClusterAddress = configure.LocalSocket(values, configure.UsualSockets...), clusterAddress(values)
 	if values.Said("node_name") || tool != "warren ctl" && i.Socket != "" && !fileExists(i.Socket) { // RabbitMQ's tools go by the name
 		i.Socket = cmp.Or(namedSocket(values, i.Nearby), i.Socket)
 	}
@@ -47,12 +47,9 @@ func control(tool string, args []string, from settings.Sources) int {
 	return ctl.Run(i)
 }
 
-// isLocated reports whether the settings say where the broker's socket is.
-func isLocated(v *settings.Values) bool { return v.Said("data_dir") || v.Said("control_socket") }
-
 // namedSocket returns the socket of the node on this machine that has the configured name; "" if the settings specify a location.
 func namedSocket(v *settings.Values, nearby nodes.List) string {
-	if isLocated(v) {
+	if configure.IsLocated(v) {
 		return ""
 	}
 	if n, _ := nearby.Find(v.Text("node_name"), ""); n != nil { // nil if several match
@@ -75,22 +72,6 @@ func dataDir(args []string) (flags map[string]string, rest []string) {
 		}
 	}
 	return nil, args
-}
-
-// The sockets of a broker that systemd has started with Warren's unit, and of rabbitmq-server, which the image runs.
-const (
-	serviceSocket = "/var/lib/warren/control.sock"
-	serverSocket  = "/var/lib/rabbitmq/mnesia/control.sock"
-)
-
-// localSocket returns where the tools find the local broker: at the configured socket or, if that is only the default and does not exist,
-// at one of the usual places. If the socket is disabled, no other is substituted.
-func localSocket(v *settings.Values, usual ...string) string {
-	socket, found := configure.ControlSocket(v), slices.IndexFunc(usual, fileExists)
-	if socket == "" || isLocated(v) || fileExists(socket) || found < 0 {
-		return socket
-	}
-	return usual[found]
 }
 
 func fileExists(path string) bool {

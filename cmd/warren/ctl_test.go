@@ -12,6 +12,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // image is the commands of a container, and the environment they run in.
@@ -111,7 +112,7 @@ func TestTheToolsFindTheBroker(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := localSocket(v, service+".absent", service); got != want {
+		if got := configure.LocalSocket(v, service+".absent", service); got != want {
 			t.Errorf("%s: %s, not %s", line, got, want)
 		}
 	}
@@ -119,7 +120,7 @@ func TestTheToolsFindTheBroker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := localSocket(v, service); got != "" {
+	if got := configure.LocalSocket(v, service); got != "" {
 		t.Errorf("the tools of a broker without a directory ask the one at %s", got)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // nowhere stands for a node's number where a tool runs beside no node.
@@ -98,7 +99,7 @@ func noBackupByCookie(t *testing.T, address string) {
 // TestADetachedNodeIsFoundByItsDefaultName: the shell gets its prompt back, and its tools need not know where the data are.
 func TestADetachedNodeIsFoundByItsDefaultName(t *testing.T) {
 	i := newImage(t, "WARREN_LISTEN=127.0.0.1:0")
-	if fileExists("/var/lib/rabbitmq/mnesia/control.sock") || fileExists(serviceSocket) {
+	if slices.ContainsFunc(configure.UsualSockets, fileExists) {
 		t.Skip("the tools would find the broker that is installed on this machine")
 	}
 	pidFile := filepath.Join(i.dir, "pid")

@@ -30,19 +30,3 @@ func ContainerSources() settings.Sources {
 	}
 	return s
 }
-
-// SocketName is the name of the control socket in a data directory.
-const SocketName = "control.sock"
-
-// ControlSocket returns the path of the control socket; "" if there is none.
-func ControlSocket(v *settings.Values) string {
-	switch path := v.Text("control_socket"); {
-	case path == "none":
-		return ""
-	case path != "":
-		return path
-	case v.Boolean("ephemeral"):
-		return ""
-	}
-	return filepath.Join(v.Text("data_dir"), SocketName)
-}

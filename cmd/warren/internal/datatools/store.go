@@ -140,7 +140,15 @@ func backupStore(args []string) error {
 		return err
 	}
 	client, socket := operatorClient(values)
-	return post(client, socket, "backup", "application/x-www-form-urlencoded", []byte(url.Values{"to": {to}}.Encode()))
+	_, before := os.Lstat(to)
+	if err := post(client, socket, "backup", "application/x-www-form-urlencoded", []byte(url.Values{"to": {to}}.Encode())); err != nil {
+		return err
+	}
+	if _, after := os.Lstat(to); before == nil || errors.Is(after, os.ErrNotExist) { // the broker refuses a directory that it sees
+		return fmt.Errorf("the copy is not here: the broker has written it to a %s of its own, as in a container or in systemd's private /tmp, "+
+			"which may go when it stops. Name a directory that you share with it, or use warren backup", to)
+	}
+	return nil
 }
 
 // settingsAndPath reads a broker's settings from flags and files, and returns the one other argument; usage unless there is exactly one.
@@ -164,10 +172,10 @@ func checkPaths(paths []string) error {
 	return nil
 }
 
-// operatorClient returns a client for the control socket that the settings name. It reuses no connection, since it would repeat a GET
+// operatorClient returns a client for the control socket of the local broker. It reuses no connection, since it would repeat a GET
 // whose answer is lost on one: a backup would miss those blocks.
 func operatorClient(values *settings.Values) (client *http.Client, socket string) {
-	socket = configure.ControlSocket(values)
+	socket = configure.DataSocket(values, configure.UsualSockets...)
 	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return nodes.Dial(ctx, socket)
 	}}}, socket
