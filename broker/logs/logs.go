@@ -80,7 +80,7 @@ func New(levels Levels, outputs ...Output) *Book {
 	for _, o := range outputs {
 		w := o.Writer
 		if !o.JSON {
-			w = &text{console: zerolog.ConsoleWriter{Out: w, NoColor: true, TimeFormat: timeFormat}}
+			w = Text(w)
 		}
 		out := &output{LevelWriter: zerolog.MultiLevelWriter(zerolog.SyncWriter(w)), area: o.Area}
 		out.level.Store(int32(o.Level))

@@ -2,6 +2,7 @@ package logs
 
 import (
 	"bytes"
+	"io"
 	"slices"
 	"strconv"
 	"time"
@@ -15,6 +16,11 @@ type text struct {
 	console zerolog.ConsoleWriter
 	fields  []field
 	out     []byte
+}
+
+// Text returns a writer that takes JSON lines of the log, and writes them as text. It is not safe for concurrent use.
+func Text(to io.Writer) io.Writer {
+	return &text{console: zerolog.ConsoleWriter{Out: to, NoColor: true, TimeFormat: timeFormat}}
 }
 
 type field struct{ key, value []byte }

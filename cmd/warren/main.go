@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
+	"github.com/warrenmq/warren/cmd/warren/internal/journal"
 	"github.com/warrenmq/warren/cmd/warren/internal/perf"
 	"github.com/warrenmq/warren/cmd/warren/internal/talk"
 )
@@ -104,7 +105,7 @@ func reportError(err error) int {
 		help()
 		return 0
 	}
-	fmt.Fprintln(os.Stderr, "warren:", strings.ReplaceAll(err.Error(), "\n", "; "))
+	fmt.Fprintln(os.Stderr, journal.ErrorPrefix()+"warren:", strings.ReplaceAll(err.Error(), "\n", "; "))
 	return 1
 }
 

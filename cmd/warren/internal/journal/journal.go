@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	journald "github.com/coreos/go-systemd/v22/journal"
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker/audit"
@@ -60,11 +61,7 @@ func (j *Journal) ignore(err error) {
 // openOutputs opens the outputs of the areas that have no file of their own.
 func (j *Journal) openOutputs(v *settings.Values) (outputs []logs.Output, _ error) {
 	if v.Boolean("log.console") || v.Boolean("log.journald") {
-		stream, name := os.Stdout, "<stdout>"
-		if v.Text("log.console.stdio") == "stderr" {
-			stream, name = os.Stderr, "<stderr>"
-		}
-		outputs = append(outputs, j.formatted(v, "log.console", j.outlet(stream, name), name))
+		outputs = append(outputs, j.openConsole(v))
 	}
 	if v.Boolean("log.syslog") {
 		output, err := j.openSyslog(v)
@@ -84,6 +81,20 @@ func (j *Journal) openOutputs(v *settings.Values) (outputs []logs.Output, _ erro
 		}
 	}
 	return outputs, nil
+}
+
+// openConsole returns the output for the standard output, or the standard error.
+func (j *Journal) openConsole(v *settings.Values) logs.Output {
+	stream, name, isJournald := os.Stdout, "<stdout>", journald.StdoutIsJournalStream
+	if v.Text("log.console.stdio") == "stderr" {
+		stream, name, isJournald = os.Stderr, "<stderr>", journald.StderrIsJournalStream
+	}
+	if is, _ := isJournald(); !is { // also if the variable that tells is malformed
+		return j.formatted(v, "log.console", j.outlet(stream, name), name)
+	}
+	f := &journaldFormat{to: j.outlet(stream, name)}
+	f.setBody(j.formatted(v, "log.console", &f.line, name))
+	return logs.Output{Writer: f, JSON: true}
 }
 
 // formatted returns the output that the settings under a key describe, and notes its name and level.
