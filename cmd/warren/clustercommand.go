@@ -200,7 +200,7 @@ func (c *clusterCall) token() error {
 	}
 	a, err := c.dir.Signer()
 	if errors.Is(err, authority.ErrNone) {
-		return fmt.Errorf("%s has no authority: tokens are given out and revoked where warren cluster init was called", c.dir)
+		return fmt.Errorf("%s has no authority: tokens are given out and revoked where warren cluster init was called, with its --data-dir", c.dir)
 	}
 	if err != nil || c.revoke {
 		return err

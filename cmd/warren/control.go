@@ -36,7 +36,7 @@ func control(tool string, args []string, from settings.Sources) int {
 		}
 		return ctl.Run(i)
 	}
-	i.Socket, i.ClusterAddress = configure.LocalSocket(values, configure.UsualSockets...), clusterAddress(values)
+	i.Socket, i.ClusterAddress = configure.LocalSocket(values, configure.InstalledSockets), clusterAddress(values)
 	if values.Said("node_name") || tool != "warren ctl" && i.Socket != "" && !fileExists(i.Socket) { // RabbitMQ's tools go by the name
 		i.Socket = cmp.Or(namedSocket(values, i.Nearby), i.Socket)
 	}

@@ -98,6 +98,7 @@ func TestTheServerStartsAsScriptsStartIt(t *testing.T) {
 func TestTheToolsFindTheBroker(t *testing.T) {
 	dir := t.TempDir()
 	service := write(t, dir, "service/control.sock", "")
+	others := func() []string { return []string{service + ".absent", service} }
 	for line, want := range map[string]string{
 		"ping":                         service,
 		"ping --data-dir " + dir:       filepath.Join(dir, "control.sock"),
@@ -112,7 +113,7 @@ func TestTheToolsFindTheBroker(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := configure.LocalSocket(v, service+".absent", service); got != want {
+		if got := configure.LocalSocket(v, others); got != want {
 			t.Errorf("%s: %s, not %s", line, got, want)
 		}
 	}
@@ -120,7 +121,7 @@ func TestTheToolsFindTheBroker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := configure.LocalSocket(v, service); got != "" {
+	if got := configure.LocalSocket(v, others); got != "" {
 		t.Errorf("the tools of a broker without a directory ask the one at %s", got)
 	}
 }

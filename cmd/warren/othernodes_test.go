@@ -99,7 +99,7 @@ func noBackupByCookie(t *testing.T, address string) {
 // TestADetachedNodeIsFoundByItsDefaultName: the shell gets its prompt back, and its tools need not know where the data are.
 func TestADetachedNodeIsFoundByItsDefaultName(t *testing.T) {
 	i := newImage(t, "WARREN_LISTEN=127.0.0.1:0")
-	if slices.ContainsFunc(configure.UsualSockets, fileExists) {
+	if slices.ContainsFunc(configure.InstalledSockets(), fileExists) {
 		t.Skip("the tools would find the broker that is installed on this machine")
 	}
 	pidFile := filepath.Join(i.dir, "pid")

@@ -24,28 +24,46 @@ func ControlSocket(v *settings.Values) string {
 	return filepath.Join(v.Text("data_dir"), SocketName)
 }
 
-// UsualSockets are those of a broker that systemd has started with Warren's unit, and of rabbitmq-server, which the image runs.
-var UsualSockets = []string{"/var/lib/warren/" + SocketName, "/var/lib/rabbitmq/mnesia/" + SocketName}
+// InstalledSockets returns where a broker that is installed on this machine may have its socket: where Warren's files or RabbitMQ's say,
+// or by default under Warren's unit for systemd, or as rabbitmq-server, which the image runs.
+func InstalledSockets() []string {
+	return append(socketsOf(OwnSources(), ContainerSources()), "/var/lib/warren/"+SocketName, "/var/lib/rabbitmq/mnesia/"+SocketName)
+}
+
+// socketsOf returns the sockets of those sources that say where theirs is.
+func socketsOf(sources ...settings.Sources) (sockets []string) {
+	for _, from := range sources {
+		from.Partial = true
+		if v, err := settings.Load(from); err == nil && IsLocated(v) { // a tool reports the errors of its own files
+			sockets = append(sockets, ControlSocket(v))
+		}
+	}
+	return sockets
+}
 
 // IsLocated reports whether the settings say where the broker's socket is.
 func IsLocated(v *settings.Values) bool { return v.Said("data_dir") || v.Said("control_socket") }
 
 // LocalSocket returns where the tools find the local broker: at the configured socket or, if that is only the default and does not exist,
-// at one of the usual places. If the socket is disabled, no other is substituted.
-func LocalSocket(v *settings.Values, usual ...string) string {
-	socket, found := ControlSocket(v), slices.IndexFunc(usual, exists)
-	if socket == "" || IsLocated(v) || exists(socket) || found < 0 {
+// at the first of the others that does. If the socket is disabled, no other is substituted.
+func LocalSocket(v *settings.Values, others func() []string) string {
+	socket := ControlSocket(v)
+	if socket == "" || IsLocated(v) || exists(socket) {
 		return socket
 	}
-	return usual[found]
+	list := others()
+	if found := slices.IndexFunc(list, exists); found >= 0 {
+		return list[found]
+	}
+	return socket
 }
 
 // DataSocket is LocalSocket for the tools that copy or import data. If the default data directory exists they mean it, even if its broker is stopped.
-func DataSocket(v *settings.Values, usual ...string) string {
+func DataSocket(v *settings.Values, others func() []string) string {
 	if exists(v.Text("data_dir")) {
 		return ControlSocket(v)
 	}
-	return LocalSocket(v, usual...)
+	return LocalSocket(v, others)
 }
 
 func exists(path string) bool {

@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
-// service answers on the usual socket of an installed broker. The test goes on in an empty directory.
+// service answers on the socket of an installed broker. The test goes on in an empty directory.
 func service(t *testing.T, answer http.HandlerFunc) {
 	t.Chdir(t.TempDir())
 	t.Setenv("WARREN_CONFIG", "none")
@@ -19,11 +19,11 @@ func service(t *testing.T, answer http.HandlerFunc) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node, usual := &http.Server{Handler: answer}, configure.UsualSockets
+	node := &http.Server{Handler: answer}
 	go func() { _ = node.Serve(l) }() // until it is closed
-	configure.UsualSockets = []string{"absent.sock", "service.sock"}
+	installedSockets = func() []string { return []string{"absent.sock", "service.sock"} }
 	t.Cleanup(func() {
-		configure.UsualSockets = usual
+		installedSockets = configure.InstalledSockets
 		node.Close()
 	})
 }

@@ -172,10 +172,13 @@ func checkPaths(paths []string) error {
 	return nil
 }
 
+// installedSockets is replaced by tests.
+var installedSockets = configure.InstalledSockets
+
 // operatorClient returns a client for the control socket of the local broker. It reuses no connection, since it would repeat a GET
 // whose answer is lost on one: a backup would miss those blocks.
 func operatorClient(values *settings.Values) (client *http.Client, socket string) {
-	socket = configure.DataSocket(values, configure.UsualSockets...)
+	socket = configure.DataSocket(values, installedSockets)
 	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return nodes.Dial(ctx, socket)
 	}}}, socket
