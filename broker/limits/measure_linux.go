@@ -58,14 +58,15 @@ func groupLimit(own string, total uint64, read func(file string) ([]byte, error)
 		if len(parts) < 3 {
 			continue
 		}
-		root, file := "/sys/fs/cgroup", "memory.max"
+		root, files := "/sys/fs/cgroup", []string{"memory.max", "memory.high"} // beyond the second, the kernel all but stops the process
 		if slices.Contains(strings.Split(parts[1], ","), "memory") {
-			root, file = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			root, files = "/sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
 		} else if parts[1] != "" {
 			continue
 		}
 		for group := path.Join("/", parts[2]); ; group = path.Dir(group) {
-			if data, err := read(path.Join(root, group, file)); err == nil {
+			for _, file := range files {
+				data, _ := read(path.Join(root, group, file))                                           // without the file there is no limit
 				if limit, err := strconv.ParseUint(string(bytes.TrimSpace(data)), 10, 64); err == nil { // otherwise it is "max"
 					total = min(total, limit)
 				}

@@ -22,6 +22,7 @@ func TestTheLeastLimitOfTheControlGroupsCounts(t *testing.T) {
 		"a slice around it":            {"0::/a.slice/b.service\n", map[string]string{"/sys/fs/cgroup/a.slice/memory.max": "100\n", "/sys/fs/cgroup/a.slice/b.service/memory.max": "max\n"}, 100},
 		"the first version":            {"5:cpu:/x\n4:memory:/a/b\n0::/\n", map[string]string{"/sys/fs/cgroup/memory/a/b/memory.limit_in_bytes": "50\n", "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n"}, 50},
 		"a path that is not seen here": {"4:memory:/docker/abc\n", map[string]string{"/sys/fs/cgroup/memory/memory.limit_in_bytes": "70\n"}, 70},
+		"where it is throttled":        {"0::/a\n", map[string]string{"/sys/fs/cgroup/a/memory.max": "300\n", "/sys/fs/cgroup/a/memory.high": "250\n"}, 250},
 		"more than there is":           {"0::/\n", map[string]string{"/sys/fs/cgroup/memory.max": "2000\n"}, machine},
 	} {
 		got := groupLimit(c.own, machine, func(file string) ([]byte, error) {
