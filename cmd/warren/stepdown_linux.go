@@ -1,7 +1,7 @@
 package main
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"os"
 	"os/user"
@@ -39,8 +39,8 @@ func stepDown(args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(syscall.Setgroups([]int{gid}), syscall.Setgid(gid), syscall.Setuid(uid)); err != nil {
-		return err
+	if err := cmp.Or(syscall.Setgroups([]int{gid}), syscall.Setgid(gid), syscall.Setuid(uid)); err != nil {
+		return fmt.Errorf("becoming %s: %w; start a container without capabilities as that user", imageUser, err)
 	}
 	return syscall.Exec(self, append([]string{os.Args[0]}, args...), os.Environ()) //nolint:gosec // it is this program
 }
