@@ -90,12 +90,17 @@ func (b *Broker) serve(l *listen.Listener, conn net.Conn) {
 		b.answerCheck(l, conn)
 		return
 	}
-	ready, err := l.Prepare(b.running, listen.Direct(conn))
+	ready, err := l.Prepare(b.running, b.bounded(conn))
 	if err != nil {
 		env.Logger.Warn().Err(err).Str("peer", conn.RemoteAddr().String()).Msg("connection refused")
 		return
 	}
 	session.New(env, ready).Serve()
+}
+
+// bounded returns an accepted connection whose buffers in the kernel keep to the broker's memory.
+func (b *Broker) bounded(conn net.Conn) net.Conn {
+	return listen.Direct(conn, listen.Buffers{Receive: &b.budgets.Sockets, Unsent: b.budgets.Unsent()})
 }
 
 // Addr returns the address on which AMQP connections are accepted, the first if there are several, or nil if there is none.

@@ -1,6 +1,9 @@
 package limits
 
-import "math"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // Budgets are the shares of a node's memory for data in transit. docs/design/014-memory.md explains their sizes. The zero value is unbounded.
 type Budgets struct {
@@ -16,6 +19,10 @@ type Budgets struct {
 	Transactions Pool
 	// Requests are large request bodies of the HTTP API, and Answers the responses that it builds in memory.
 	Requests, Answers Budget
+	// Sockets is what the receive buffers of clients' connections have grown by, in the kernel.
+	Sockets Pool
+
+	unsent atomic.Int32
 }
 
 // budgetLeast is the smallest memory limit that is divided into budgets. A limit too small for any broker to run in is meant only to block publishers.
@@ -31,6 +38,8 @@ const (
 	requestsPart     = 8
 	answersPart      = 8
 	messagePart      = 16
+	socketsPart      = 8
+	unsentPart       = 4096 // for each connection
 )
 
 // HashesPart is the divisor for the share of password hashes, which all brokers of a process have in common (auth.LimitHashes).
@@ -51,7 +60,12 @@ func (b *Budgets) Resize(memory uint64) {
 	b.Transactions.Resize(int64(memory / transactionsPart))
 	b.Requests.Resize(int64(memory / requestsPart))
 	b.Answers.Resize(int64(memory / answersPart))
+	b.Sockets.Resize(int64(memory / socketsPart))
+	b.unsent.Store(int32(part(memory, unsentPart)))
 }
+
+// Unsent returns how many bytes the kernel may hold for one client that does not read; 0: no limit.
+func (b *Budgets) Unsent() int { return int(b.unsent.Load()) }
 
 // The most memory that an idle channel and an idle connection use, and the divisors for the share of memory that all channels, and all
 // connections from one address, may use.

@@ -8,25 +8,37 @@ import (
 	"os"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // directMax is the largest buffer that is read or written directly. Larger ones belong to a busy connection, and take long to copy.
 const directMax = 16 << 10
 
 // Direct makes the short reads and writes of a TCP connection without notifying Go's scheduler. They never block, and the notification
-// wakes the runtime's monitor thread, which at low rates takes a quarter of the processor time. Other connections are returned as they are.
-func Direct(conn net.Conn) net.Conn {
-	if tcp, is := conn.(*net.TCPConn); is {
-		if raw, err := tcp.SyscallConn(); err == nil {
-			return &directConn{tcp, raw}
-		}
+// wakes the runtime's monitor thread, which at low rates takes a quarter of the processor time. It also bounds the connection's buffers in the
+// kernel, until it is closed. Other connections are returned as they are.
+func Direct(conn net.Conn, bounds Buffers) net.Conn {
+	tcp, is := conn.(*net.TCPConn)
+	if !is {
+		return conn
 	}
-	return conn
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return conn
+	}
+	if bounds.Unsent > 0 {
+		_ = raw.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bounds.Unsent)
+		}) // a sandbox may lack it
+	}
+	return &directConn{TCPConn: tcp, raw: raw, receive: receiveBuffer{pool: bounds.Receive}}
 }
 
 type directConn struct {
 	*net.TCPConn
-	raw syscall.RawConn
+	raw     syscall.RawConn
+	receive receiveBuffer
 }
 
 // transfer is the state of one read or write.
@@ -61,6 +73,17 @@ func (t *transfer) write(fd uintptr) (over bool) {
 
 // Read implements net.Conn.
 func (c *directConn) Read(b []byte) (int, error) {
+	if c.receive.wantsToggle() {
+		_ = c.raw.Control(c.receive.toggle) // it fails if this end has closed, and so does the read
+	}
+	n, err := c.read(b)
+	if c.receive.wantsMeasure(n) {
+		_ = c.raw.Control(c.receive.measure)
+	}
+	return n, err
+}
+
+func (c *directConn) read(b []byte) (int, error) {
 	if len(b) == 0 || len(b) > directMax {
 		return c.TCPConn.Read(b)
 	}
@@ -84,6 +107,12 @@ func (c *directConn) Write(b []byte) (int, error) {
 		return t.done, c.failure("write", err, t.errno)
 	}
 	return t.done, nil
+}
+
+// Close implements net.Conn.
+func (c *directConn) Close() error {
+	defer c.receive.hold(0) // Close waits for a measurement that is under way
+	return c.TCPConn.Close()
 }
 
 // failure returns the error that net.TCPConn would: that of waiting, or else that of the system call.

@@ -25,7 +25,7 @@ func directPair(t *testing.T) (own net.Conn, peer *net.TCPConn) {
 	must(err)
 	must(accepted.SetWriteBuffer(4096))
 	t.Cleanup(func() { _, _ = accepted.Close(), peer.Close() })
-	return Direct(accepted), peer
+	return Direct(accepted, Buffers{}), peer
 }
 
 // TestADirectConnectionCarriesEveryByte, whatever the sizes, also when writes are taken in parts.

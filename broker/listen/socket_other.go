@@ -14,4 +14,4 @@ func Unread(net.Conn) int { return 0 }
 func QuickAck(net.Conn) {}
 
 // Direct returns the connection as it is.
-func Direct(conn net.Conn) net.Conn { return conn }
+func Direct(conn net.Conn, _ Buffers) net.Conn { return conn }

@@ -73,13 +73,14 @@ func pressed(t *testing.T, load func(t *testing.T, p *process, good *behaving)) 
 	good := behave(t, p, over)
 	good.goOn(t, 100) // what a start takes is not the crowd's
 	good.longest.Store(0)
+	sockets := p.watchSockets()
 	load(t, p, good)
 	longest, rounds := good.longest.Load(), good.rounds.Load()
 	close(over)
 	good.running.Wait()
-	most := p.peak()
-	t.Logf("at most %d MiB resident; the good client waited %v at most, in %d rounds", most>>20, time.Duration(longest), rounds)
-	if most > crowdBytes {
+	most, kernel := p.peak(), sockets()
+	t.Logf("at most %d MiB resident, and %d in sockets; the good client waited %v at most, in %d rounds", most>>20, kernel>>20, time.Duration(longest), rounds)
+	if most+kernel > crowdBytes {
 		t.Errorf("%d MiB were given", crowdBytes>>20)
 	}
 	if longest > int64(crowdPatience) {
@@ -390,12 +391,15 @@ func openChannels(t *testing.T, p *process, _ *behaving) {
 }
 
 // consumeNothing lets many consumers take messages that they do not read.
-func consumeNothing(t *testing.T, p *process, _ *behaving) {
+func consumeNothing(t *testing.T, p *process, _ *behaving) { stallConsumers(t, p, 300, 200) }
+
+// stallConsumers sends messages of 100 KB to each of some consumers that do not read.
+func stallConsumers(t *testing.T, p *process, consumers, messages int) {
 	ch := p.channel()
 	if err := ch.ExchangeDeclare("all", "fanout", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
-	for i := range 300 {
+	for i := range consumers {
 		conn, queue := p.raw(t), fmt.Sprint("deaf", i)
 		out := protocol.AppendMethodFrame(nil, 1, &protocol.ChannelOpen{})
 		out = protocol.AppendMethodFrame(out, 1, &protocol.QueueDeclare{Queue: queue, Durable: true})
@@ -409,7 +413,7 @@ func consumeNothing(t *testing.T, p *process, _ *behaving) {
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
 	}
-	for range 200 { // 20 MB for each
+	for range messages {
 		c, err := ch.PublishWithDeferredConfirm("all", "", false, false, amqp.Publishing{Body: make([]byte, 100_000), DeliveryMode: amqp.Persistent})
 		if err != nil || !c.Wait() {
 			t.Fatal(err)
