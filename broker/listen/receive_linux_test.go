@@ -14,41 +14,65 @@ type testPool struct{ left atomic.Int64 }
 func (p *testPool) Add(bytes int) { p.left.Add(int64(-bytes)) }
 func (p *testPool) Left() int     { return int(max(p.left.Load(), 0)) }
 
-// TestAReceiveBufferGrowsOnlyWhileItsPoolHasRoom, and gives back what it took, once, when it is closed.
-func TestAReceiveBufferGrowsOnlyWhileItsPoolHasRoom(t *testing.T) {
-	const room = 256 << 20
-	must, pool := (&authority{t: t}).must, &testPool{}
+// flooded is a connection with a pool, whose peer sends as fast as it can.
+type flooded struct {
+	net.Conn
+	t *testing.T
+}
+
+func newFlooded(t *testing.T, pool Pool) flooded {
 	plain, peer := directPair(t)
-	own := Direct(plain.(*directConn).TCPConn, Buffers{Receive: pool})
-	var err error
-	if withSocket(own, func(fd uintptr) { _, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_BUF_LOCK) }); err != nil {
-		t.Skip("this kernel cannot unlock a buffer:", err)
-	}
-	first := sizeOf(own)
-	go func() { _, _ = io.Copy(peer, zeros{}) }() // until it is closed
-	_, err = io.CopyN(io.Discard, own, 16<<20)
-	if must(err); sizeOf(own) != first {
-		t.Errorf("without room the buffer has grown from %d to %d", first, sizeOf(own))
-	}
-	pool.Add(-room)
-	for read := 0; sizeOf(own) == first; read++ {
-		if _, err := io.CopyN(io.Discard, own, 1<<20); err != nil || read > 4<<10 {
-			t.Fatal("with room the buffer does not grow:", err)
+	go func() {
+		for data := make([]byte, 1<<20); ; {
+			if _, err := peer.Write(data); err != nil {
+				return
+			}
 		}
+	}()
+	return flooded{Direct(plain.(*directConn).TCPConn, Buffers{Receive: pool}), t}
+}
+
+func (f flooded) take(bytes int64) {
+	if _, err := io.CopyN(io.Discard, f, bytes); err != nil {
+		f.t.Fatal(err)
 	}
-	if taken := room - pool.Left(); taken != sizeOf(own)-receiveFirst {
-		t.Errorf("a buffer of %d has taken %d", sizeOf(own), taken)
+}
+
+func (f flooded) option(name int) (value int) {
+	var err error
+	if withSocket(f.Conn, func(fd uintptr) { value, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, name) }); err != nil {
+		f.t.Skip("this kernel lacks an option:", err)
 	}
-	if _, _ = own.Close(), own.Close(); pool.Left() != room {
+	return value
+}
+
+// TestAReceiveBufferTakesItsGrowthFromThePool, and gives it back, once, when it is closed.
+func TestAReceiveBufferTakesItsGrowthFromThePool(t *testing.T) {
+	const room = 256 << 20
+	pool := &testPool{}
+	pool.Add(-room)
+	f := newFlooded(t, pool)
+	if err := f.Conn.(*directConn).SetReadBuffer(receiveFirst); err != nil { // this doubles it. Whether the kernel's tuning would depends on timing
+		t.Fatal(err)
+	}
+	f.take(measureEvery)
+	if size, taken := f.option(unix.SO_RCVBUF), room-pool.Left(); taken <= 0 || taken != size-receiveFirst {
+		t.Errorf("a buffer of %d has taken %d", size, taken)
+	}
+	if _, _ = f.Close(), f.Close(); pool.Left() != room {
 		t.Errorf("%d are left of %d", pool.Left(), room)
 	}
 }
 
-func sizeOf(conn net.Conn) (size int) {
-	withSocket(conn, func(fd uintptr) { size = int(receiveSize(fd)) })
-	return size
+func TestAReceiveBufferIsLockedWhileThePoolIsShort(t *testing.T) {
+	pool := &testPool{}
+	f := newFlooded(t, pool)
+	first := f.option(unix.SO_RCVBUF)
+	if f.take(16 << 20); f.option(unix.SO_RCVBUF) != first {
+		t.Errorf("the buffer has grown from %d to %d", first, f.option(unix.SO_RCVBUF))
+	}
+	pool.Add(-256 << 20)
+	if f.take(1); f.option(unix.SO_BUF_LOCK)&unix.SOCK_RCVBUF_LOCK != 0 {
+		t.Error("with room in the pool it stays locked")
+	}
 }
-
-type zeros struct{}
-
-func (zeros) Read(b []byte) (int, error) { return len(b), nil }
