@@ -138,7 +138,7 @@ func (b *Broker) checkDisk() (uint64, error) {
 	}
 	if room < littleRoom && !b.rooms.warned {
 		b.rooms.warned = true
-		b.config.Logger.Warn().Uint64("bytes", free).Msg("the disk is all but full: dead letters, moved and delayed messages wait for space")
+		b.config.Logger.Warn().Uint64("bytes", free).Msg("the disk is all but full: any dead letters, moved and delayed messages wait for space")
 	}
 	return free, err
 }
