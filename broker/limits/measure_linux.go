@@ -66,8 +66,8 @@ func groupLimit(own string, total uint64, read func(file string) ([]byte, error)
 		}
 		for group := path.Join("/", parts[2]); ; group = path.Dir(group) {
 			for _, file := range files {
-				data, _ := read(path.Join(root, group, file))                                           // without the file there is no limit
-				if limit, err := strconv.ParseUint(string(bytes.TrimSpace(data)), 10, 64); err == nil { // otherwise it is "max"
+				data, _ := read(path.Join(root, group, file))
+				if limit, err := strconv.ParseUint(string(bytes.TrimSpace(data)), 10, 64); err == nil { // otherwise it is "max", or there is no file
 					total = min(total, limit)
 				}
 			}

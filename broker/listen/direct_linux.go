@@ -29,8 +29,8 @@ func Direct(conn net.Conn, bounds Buffers) net.Conn {
 	}
 	if bounds.Unsent > 0 {
 		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bounds.Unsent)
-		}) // a sandbox may lack it
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bounds.Unsent) // a sandbox may lack it
+		})
 	}
 	return &directConn{TCPConn: tcp, raw: raw, receive: receiveBuffer{pool: bounds.Receive}}
 }

@@ -24,7 +24,7 @@ type receiveBuffer struct {
 	grown atomic.Int32 // what it holds of the pool
 
 	// owner: the goroutine that reads
-	unmeasured int16 // bytes that were read since
+	unmeasured int16 // bytes that were read since measure
 	locked     bool
 }
 
