@@ -126,7 +126,7 @@ func (l *readyListener) Accept() (net.Conn, error) {
 
 // prepare prepares a connection and passes it to the server.
 func (b *Broker) prepare(l *readyListener, conn net.Conn) {
-	ready, err := l.Prepare(b.running, b.bounded(conn))
+	ready, err := l.Prepare(b.running, listen.Bounded(conn, b.buffers()))
 	if err != nil {
 		b.config.Logger.Debug().Err(err).Str("peer", conn.RemoteAddr().String()).Msg("HTTP connection refused")
 		return

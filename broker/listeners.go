@@ -90,7 +90,7 @@ func (b *Broker) serve(l *listen.Listener, conn net.Conn) {
 		b.answerCheck(l, conn)
 		return
 	}
-	ready, err := l.Prepare(b.running, b.bounded(conn))
+	ready, err := l.Prepare(b.running, listen.Direct(conn, b.buffers()))
 	if err != nil {
 		env.Logger.Warn().Err(err).Str("peer", conn.RemoteAddr().String()).Msg("connection refused")
 		return
@@ -98,9 +98,9 @@ func (b *Broker) serve(l *listen.Listener, conn net.Conn) {
 	session.New(env, ready).Serve()
 }
 
-// bounded returns an accepted connection whose buffers in the kernel keep to the broker's memory.
-func (b *Broker) bounded(conn net.Conn) net.Conn {
-	return listen.Direct(conn, listen.Buffers{Receive: &b.budgets.Sockets, Unsent: b.budgets.Unsent()})
+// buffers returns the bounds of a new connection's buffers in the kernel.
+func (b *Broker) buffers() listen.Buffers {
+	return listen.Buffers{Receive: &b.budgets.Sockets, Unsent: b.budgets.Unsent()}
 }
 
 // Addr returns the address on which AMQP connections are accepted, the first if there are several, or nil if there is none.

@@ -15,10 +15,14 @@ import (
 // directMax is the largest buffer that is read or written directly. Larger ones belong to a busy connection, and take long to copy.
 const directMax = 16 << 10
 
-// Direct makes the short reads and writes of a TCP connection without notifying Go's scheduler. They never block, and the notification
-// wakes the runtime's monitor thread, which at low rates takes a quarter of the processor time. It also bounds the connection's buffers in the
-// kernel, until it is closed. Other connections are returned as they are.
-func Direct(conn net.Conn, bounds Buffers) net.Conn {
+// Bounded bounds the kernel's buffers of a TCP connection, until it is closed. Other connections are returned as they are.
+func Bounded(conn net.Conn, bounds Buffers) net.Conn { return tune(conn, bounds, 0) }
+
+// Direct is Bounded, and makes short reads and writes without notifying Go's scheduler. They never block, and the notification wakes the
+// runtime's monitor thread, which at low rates takes a quarter of the processor time. The race detector does not see the order that they give.
+func Direct(conn net.Conn, bounds Buffers) net.Conn { return tune(conn, bounds, directMax) }
+
+func tune(conn net.Conn, bounds Buffers, direct int32) net.Conn {
 	tcp, is := conn.(*net.TCPConn)
 	if !is {
 		return conn
@@ -32,13 +36,14 @@ func Direct(conn net.Conn, bounds Buffers) net.Conn {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bounds.Unsent) // a sandbox may lack it
 		})
 	}
-	return &directConn{TCPConn: tcp, raw: raw, receive: receiveBuffer{pool: bounds.Receive}}
+	return &directConn{TCPConn: tcp, raw: raw, direct: direct, receive: receiveBuffer{pool: bounds.Receive}}
 }
 
 type directConn struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	receive receiveBuffer
+	direct  int32 // the largest buffer that is read or written directly
 }
 
 // transfer is the state of one read or write.
@@ -84,7 +89,7 @@ func (c *directConn) Read(b []byte) (int, error) {
 }
 
 func (c *directConn) read(b []byte) (int, error) {
-	if len(b) == 0 || len(b) > directMax {
+	if len(b) == 0 || len(b) > int(c.direct) {
 		return c.TCPConn.Read(b)
 	}
 	t := &transfer{data: b}
@@ -99,7 +104,7 @@ func (c *directConn) read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *directConn) Write(b []byte) (int, error) {
-	if len(b) == 0 || len(b) > directMax {
+	if len(b) == 0 || len(b) > int(c.direct) {
 		return c.TCPConn.Write(b)
 	}
 	t := &transfer{data: b}

@@ -2,7 +2,7 @@
 //  1. Open listens as a Spec specifies.
 //  2. Listener.Accept returns a connection immediately, without reading from it.
 //  3. Listener.Prepare, on that connection's goroutine, reads the PROXY header, runs the TLS handshake and returns the connection to use.
-//     Its RemoteAddr is the client's, even behind a proxy. Give it the connection as Direct returns it, which bounds its buffers in the kernel.
+//     Its RemoteAddr is the client's, even behind a proxy. Give it the connection as Bounded or Direct returns it, which bound its buffers in the kernel.
 package listen
 
 import (

@@ -13,5 +13,8 @@ func Unread(net.Conn) int { return 0 }
 // QuickAck does nothing: this system decides alone when TCP acknowledges.
 func QuickAck(net.Conn) {}
 
+// Bounded returns the connection as it is.
+func Bounded(conn net.Conn, _ Buffers) net.Conn { return conn }
+
 // Direct returns the connection as it is.
 func Direct(conn net.Conn, _ Buffers) net.Conn { return conn }
