@@ -24,10 +24,10 @@ func ControlSocket(v *settings.Values) string {
 	return filepath.Join(v.Text("data_dir"), SocketName)
 }
 
-// InstalledSockets returns where a broker that is installed on this machine may have its socket: where Warren's files or RabbitMQ's say,
-// or by default under Warren's unit for systemd, or as rabbitmq-server, which the image runs.
+// InstalledSockets returns where a broker that is installed on this machine may have its socket: by default under Warren's unit for systemd,
+// or as rabbitmq-server, which the image runs; after these, where Warren's files or RabbitMQ's say.
 func InstalledSockets() []string {
-	return append(socketsOf(OwnSources(), ContainerSources()), "/var/lib/warren/"+SocketName, "/var/lib/rabbitmq/mnesia/"+SocketName)
+	return append([]string{"/var/lib/warren/" + SocketName, "/var/lib/rabbitmq/mnesia/" + SocketName}, socketsOf(OwnSources(), ContainerSources())...)
 }
 
 // socketsOf returns the sockets of those sources that say where theirs is.

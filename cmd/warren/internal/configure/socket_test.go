@@ -23,3 +23,13 @@ func TestOtherFilesSayWhereTheSocketIs(t *testing.T) {
 		t.Errorf("%q, not %q", got, want)
 	}
 }
+
+// TestTheServiceComesBeforeABrokerOfAnotherFile: with both on one machine, commands must not change which one they reach.
+func TestTheServiceComesBeforeABrokerOfAnotherFile(t *testing.T) {
+	t.Setenv("WARREN_CONFIG", "none")
+	t.Setenv("WARREN_DATA_DIR", "/srv/a")
+	list := InstalledSockets()
+	if service := slices.Index(list, "/var/lib/warren/control.sock"); service < 0 || slices.Index(list, "/srv/a/control.sock") < service {
+		t.Errorf("the order is %q", list)
+	}
+}
