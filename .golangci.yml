@@ -205,7 +205,8 @@ linters:
              github.com/warrenmq/warren/store/scratch$]}
         cluster-etcdmeta:
           {list-mode: lax, files: ["**/cluster/etcdmeta/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/cluster/etcdmeta$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/pemfile$]}
+           allow: [github.com/warrenmq/warren/cluster/etcdmeta$, github.com/warrenmq/warren/cluster/hosts$, github.com/warrenmq/warren/store/meta$,
+             github.com/warrenmq/warren/store/pemfile$]}
         cluster-rights:
           {list-mode: lax, files: ["**/cluster/rights/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/cluster/rights$]}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/warrenmq/warren/cluster/hosts"
 )
 
 // Pauses between retries. etcd accepts one new member at a time, and only while all its members are healthy.
@@ -130,11 +131,7 @@ func (a absentees) remove(ctx context.Context, client *clientv3.Client, members 
 // listens reports whether a URL accepts TCP connections.
 func listens(at string) bool {
 	_, address, _ := strings.Cut(at, "://")
-	conn, err := net.DialTimeout("tcp", address, growPause)
-	if err == nil {
-		_ = conn.Close()
-	}
-	return err == nil
+	return hosts.Listens(address)
 }
 
 // initial returns the initial cluster for a new member: all members, including itself.

@@ -3,7 +3,6 @@
 package hosts
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -37,7 +36,7 @@ type entry struct {
 
 var system = &dnsCache{lookup: net.DefaultResolver.LookupHost, dial: new(net.Dialer).DialContext, hosts: map[string]*entry{}}
 
-// Dial connects as net.Dialer does.
+// Dial connects to the first address of a host that answers.
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return system.connect(ctx, network, address)
 }
@@ -47,25 +46,11 @@ func (b *dnsCache) connect(ctx context.Context, network, address string) (net.Co
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return b.dial(ctx, network, address)
 	}
-	addresses, failed := b.resolve(ctx, host)
-	for i, ip := range addresses {
-		conn, err := b.try(ctx, network, net.JoinHostPort(ip, port), len(addresses)-i)
-		if err == nil {
-			return conn, nil
-		}
-		failed = cmp.Or(failed, err)
+	ips, err := b.resolve(ctx, host)
+	if len(ips) == 0 {
+		return nil, err
 	}
-	return nil, failed
-}
-
-// try connects to one address, within its share of the time; left is the number of untried addresses.
-func (b *dnsCache) try(ctx context.Context, network, address string, left int) (net.Conn, error) {
-	if deadline, bounded := ctx.Deadline(); bounded && left > 1 {
-		share, cancel := context.WithTimeout(ctx, time.Until(deadline)/time.Duration(left))
-		defer cancel()
-		ctx = share
-	}
-	return b.dial(ctx, network, address)
+	return b.race(ctx, network, ips, port)
 }
 
 // resolve returns the addresses of a host, or why there are none.

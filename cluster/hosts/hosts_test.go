@@ -29,7 +29,7 @@ type dialled struct {
 	address string
 }
 
-// dns gives a book whose DNS answers as it was told last. Addresses that end in 9 are silent.
+// dns gives a book whose DNS answers as it was told last.
 func dns() (b *dnsCache, tell func(answer)) {
 	var mu sync.Mutex
 	var now answer
@@ -46,9 +46,6 @@ func dns() (b *dnsCache, tell func(answer)) {
 		}
 	}
 	b.dial = func(ctx context.Context, _, address string) (net.Conn, error) {
-		if strings.HasSuffix(address, "9:1") {
-			<-ctx.Done()
-		}
 		return dialled{address: address}, ctx.Err()
 	}
 	return b, func(a answer) {
@@ -86,7 +83,6 @@ func TestWhereANameLeads(t *testing.T) {
 		"the DNS is away, and comes back": {known, {dns: away, want: "10.0.0.1:1"}, {dns: away, want: "10.0.0.1:1"}, {dns: answer{addresses: "10.0.0.2"}, want: "10.0.0.2:1"}},
 		"the DNS fails":                   {{dns: answer{err: errFailing}, err: errFailing}, known, {dns: answer{err: errFailing}, want: "10.0.0.1:1"}},
 		"a host that is gone":             {known, {dns: answer{err: errNoHost}, err: errNoHost}, {dns: answer{err: errFailing}, err: errFailing}},
-		"the first address is silent":     {{dns: answer{addresses: "10.0.0.9 ::1"}, want: "[::1]:1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

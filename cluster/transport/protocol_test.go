@@ -96,3 +96,21 @@ func TestNodesThatDoNotSayWhatTheySpeak(t *testing.T) {
 		t.Error("this program speaks none")
 	}
 }
+
+// TestOnlyAFailedHandshakeIsLogged: a probe, which hangs up without a word, is no refused node.
+func TestOnlyAFailedHandshakeIsLogged(t *testing.T) {
+	for sent, want := range map[string]bool{"": false, "GET / HTTP/1.1\r\n\r\n": true} {
+		var log strings.Builder
+		n := New(Options{Node: 1, TLS: mutualTLS(t), Handler: &handler{t: t}, Logger: zerolog.New(&log)})
+		ours, theirs := net.Pipe()
+		go func() {
+			_, _ = io.WriteString(theirs, sent) // the handshake's result is what counts
+			_ = theirs.Close()
+		}()
+		_, _, err := newSecured(n).ServerHandshake(ours)
+		n.Close()
+		if err == nil || strings.Contains(log.String(), "is refused") != want {
+			t.Errorf("%q: %v, and the log has %q", sent, err, log.String())
+		}
+	}
+}

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -59,7 +60,9 @@ func (s *secured) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 	ctx, cancel := context.WithTimeout(s.t.ctx, handshakeTime)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
-		s.logger.Warn().Err(err).Stringer("from", raw.RemoteAddr()).Msg("a connection from another node is refused")
+		if !errors.Is(err, io.EOF) { // probes hang up without a word, as does a node that has reached another address of this one first
+			s.logger.Warn().Err(err).Stringer("from", raw.RemoteAddr()).Msg("a connection from another node is refused")
+		}
 		hangUp(raw)
 		return nil, nil, err
 	}

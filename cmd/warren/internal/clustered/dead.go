@@ -3,7 +3,6 @@ package clustered
 import (
 	"context"
 	"errors"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/warrenmq/warren/cluster/etcdmeta"
+	"github.com/warrenmq/warren/cluster/hosts"
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/store/format"
 )
@@ -25,6 +25,8 @@ const (
 	renewEvery = 500 * time.Millisecond
 	// deadAfter is how long a node must have failed to renew its lease.
 	deadAfter = 2 * time.Second
+	// probeTime is how long a node's machine has to refuse a connection. It covers the wait for a DNS that is late, and a silent address.
+	probeTime = renewEvery
 	// outageAfter is how long etcd must be silent to count as having been away. Replacing its dead leader takes less.
 	outageAfter = 4 * time.Second
 )
@@ -54,11 +56,13 @@ func (n *Node) watchLeases(ctx context.Context) {
 		}
 		short, cancel := context.WithTimeout(ctx, deadAfter/2)
 		if v := n.registry.View(); n.metadata.Renew(short) == nil && etcd.renewed(time.Now()) && v.Format >= format.V3 {
+			var probes sync.WaitGroup
 			for id := range v.Alive {
 				if id != n.Self.ID && !n.living.reachable(id) {
-					n.endIfDead(short, v.Nodes[id])
+					probes.Go(func() { n.endIfDead(short, v.Nodes[id]) })
 				}
 			}
+			probes.Wait()
 		}
 		cancel()
 	}
@@ -66,10 +70,7 @@ func (n *Node) watchLeases(ctx context.Context) {
 
 // endIfDead ends the lease of a node to which there is no connection, if it has died.
 func (n *Node) endIfDead(ctx context.Context, other membership.Node) {
-	conn, err := (&net.Dialer{Timeout: renewEvery / 2}).DialContext(ctx, "tcp", other.Address)
-	if err == nil {
-		_ = conn.Close() // nothing was sent
-	}
+	err := hosts.Probe(ctx, other.Address, probeTime)
 	if errors.Is(err, syscall.ECONNREFUSED) && n.nodesPart.EndLease(ctx, membership.AliveKey(other.ID), deadAfter) {
 		n.Logger.Warn().Str("node", other.Name).Msg("a node has died: nobody listens at its address, and it does not renew its lease, which is ended now")
 	}
@@ -101,7 +102,7 @@ func anotherListens(v *membership.View, uuid string) bool {
 	var dials sync.WaitGroup
 	for id := range v.Alive {
 		dials.Go(func() {
-			if of := v.Nodes[id]; of.UUID != uuid && listens(of.Address) {
+			if of := v.Nodes[id]; of.UUID != uuid && hosts.Listens(of.Address) {
 				found.Store(true)
 			}
 		})

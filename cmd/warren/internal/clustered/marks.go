@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
+	"github.com/warrenmq/warren/cluster/hosts"
 	"github.com/warrenmq/warren/cluster/membership"
 )
 
@@ -28,7 +28,7 @@ func (n *Node) checkCopy(uuid string) error {
 	if id == 0 {
 		return nil
 	}
-	if at := v.Nodes[id].Address; v.Alive[id] && at != n.Advertise && listens(at) {
+	if at := v.Nodes[id].Address; v.Alive[id] && at != n.Advertise && hosts.Listens(at) {
 		return fmt.Errorf("%w: it answers at %s; if that is another node by now, wait until the lease of this one is over", membership.ErrTwice, at)
 	}
 	err := v.CheckCopy(uuid, n.Directory.Mark())
@@ -59,16 +59,6 @@ func (n *Node) forgot(old error) {
 		return
 	}
 	n.Anew(old)
-}
-
-// listens reports whether an address accepts TCP connections.
-func listens(address string) bool {
-	c, err := net.DialTimeout("tcp", address, time.Second)
-	if err != nil {
-		return false
-	}
-	_ = c.Close()
-	return true
 }
 
 // keepMarks raises the node's mark until ctx ends.
