@@ -111,10 +111,11 @@ func TestBalancerConfigOfACluster(t *testing.T) {
 	pem := s.file("balancer.pem") // HAProxy wants both in one file
 	s.must(os.WriteFile(pem, append(certificate, key...), 0o600))
 	for args, want := range map[string][]string{
-		"":                     {"listen amqps\n    bind :5671\n", "server n2 10.0.0.2:5671 no-check track amqp/n2\n", "server n3 10.0.0.3:15672\n"},
-		"--zone b":             {"server n1 10.0.0.1:5672 backup\n", "server n2 10.0.0.2:5672\n", "server n3 10.0.0.3:5672 backup\n", "option allbackups"},
-		"--certificate " + pem: {"bind :5671 ssl crt " + pem + "\n", "server n2 10.0.0.2:5672 no-check track amqp/n2\n"},
-		"--proxy-protocol":     {"send-proxy-v2"},
+		"":                            {"listen amqps\n    bind :5671\n", "server n2 10.0.0.2:5671 no-check track amqp/n2\n", "server n3 10.0.0.3:15672\n"},
+		"--zone b":                    {"server n1 10.0.0.1:5672 backup\n", "server n2 10.0.0.2:5672\n", "server n3 10.0.0.3:5672 backup\n", "option allbackups"},
+		"--certificate " + pem:        {"bind :5671 ssl crt " + pem + "\n", "server n2 10.0.0.2:5672 no-check track amqp/n2\n"},
+		"--proxy-protocol":            {"send-proxy-v2"},
+		"--ipv6 --certificate " + pem: {"bind :5672\n    bind :::5672 v6only\n", "bind :::5671 v6only ssl crt " + pem + "\n"},
 	} {
 		out, err := exec.Command(binary, append([]string{"lb", "config", "haproxy", "--url", c.URL}, strings.Fields(args)...)...).Output()
 		if err != nil {

@@ -22,6 +22,7 @@ type HAProxy struct {
 	Nodes       []Node
 	Zone        string // whose nodes are used first; empty: all alike
 	Proxy       bool   // the nodes expect the PROXY protocol
+	IPv6        bool   // clients may come over IPv6 too; nodes with such addresses imply it
 	Certificate string // a file: TLS ends at the balancer; empty: it ends at the nodes
 }
 
@@ -133,10 +134,7 @@ func (h *HAProxy) listen(out *strings.Builder, s *service) {
 		}
 		servers.WriteString("\n")
 	}
-	fmt.Fprintf(out, "\nlisten %s\n    bind :%d", s.name, s.bind)
-	if s.tls != "" {
-		out.WriteString(" ssl crt " + oneWord(s.tls))
-	}
+	fmt.Fprintf(out, "\nlisten %s%s", s.name, h.binds(s))
 	out.WriteString(balancing)
 	if reserve {
 		fmt.Fprintf(out, "    # Nodes outside the zone %s serve only if none inside does.\n    option allbackups\n", quoted(h.Zone))
@@ -149,6 +147,19 @@ func (h *HAProxy) listen(out *strings.Builder, s *service) {
 		out.WriteString(" send-proxy-v2 check-send-proxy")
 	}
 	out.WriteString("\n" + servers.String())
+}
+
+// binds returns the lines that open a service's port. HAProxy does not start with one for IPv6 on a machine that lacks it.
+func (h *HAProxy) binds(s *service) string {
+	options := ""
+	if s.tls != "" {
+		options = " ssl crt " + oneWord(s.tls)
+	}
+	lines := fmt.Sprintf("\n    bind :%d%s", s.bind, options)
+	if h.IPv6 || slices.ContainsFunc(h.Nodes, func(n Node) bool { return strings.HasPrefix(s.address(&n), "[") }) {
+		lines += fmt.Sprintf("\n    bind :::%d v6only%s", s.bind, options)
+	}
+	return lines
 }
 
 // special matches the characters that end a word of the configuration, or mean something within one.

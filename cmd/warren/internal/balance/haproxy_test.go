@@ -12,3 +12,12 @@ func TestTheNameOfACertificateIsOneWord(t *testing.T) {
 		t.Error(config, err)
 	}
 }
+
+func TestIPv6IsBoundWhereNodesHaveIt(t *testing.T) {
+	for address, want := range map[string]bool{"10.0.0.1:5672": false, "host:5672": false, "[fd00::1]:5672": true} {
+		config, err := (&HAProxy{Nodes: []Node{{Name: "n", AMQP: address}}}).Config()
+		if err != nil || !strings.Contains(config, "bind :5672\n") || strings.Contains(config, "bind :::5672 v6only\n") != want {
+			t.Error(address, config, err)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -202,7 +203,7 @@ func adminURL(base string, flags map[string]string) (*url.URL, error) {
 	case err != nil || base != "" && u.Host == "":
 		return nil, errAddress
 	case base == "":
-		u.Scheme, u.Host = "http", cmp.Or(flags["host"], "localhost")+":"+cmp.Or(flags["port"], "15672")
+		u.Scheme, u.Host = "http", net.JoinHostPort(cmp.Or(strings.Trim(flags["host"], "[]"), "localhost"), cmp.Or(flags["port"], "15672"))
 	case u.Port() == "" && flags["port"] != "":
 		u.Host += ":" + flags["port"]
 	}

@@ -309,6 +309,8 @@ func TestAdminFindsItsTargetInVariablesAndFiles(t *testing.T) {
 		{"TARGET_HOST=h TARGET_VHOST=v USE_TLS=false", "--hostname typed -V w", "guest:guest http://typed:15672 w"},
 		{"BASE_URI=http://h:1 USE_TLS=true API_PATH_PREFIX=mq/api", "", "guest:guest https://h:1/mq /"},
 		{"BASE_URI=http://h:1", "-H typed", "guest:guest http://typed:15672 /"},
+		{"", "-H fd00::1", "guest:guest http://[fd00::1]:15672 /"},
+		{"", "-H [fd00::1] -P 1", "guest:guest http://[fd00::1]:1 /"},
 		{"NODE_ALIAS=v2", "", "guest:guest https://two:15672/mq /"},
 		{"CONFIG_FILE_PATH=v1", "", "guest:guest http://one:1 v"},
 		{"", "-U http://h -P 1 --path-prefix /staging", "guest:guest http://h:1/staging /"},

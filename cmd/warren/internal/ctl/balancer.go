@@ -14,7 +14,7 @@ import (
 )
 
 var balancerCommands = []*command{
-	{name: "lb_config", group: clusterGroup, args: "<haproxy | keepalived> [--file <path> [--watch] [--reload <command>]] [--zone <zone>] [--proxy-protocol] [--certificate <file>] | [--address <address/length>,...] [--interface <name>] [--number <1 | 2>] [--peers <address>,...]",
+	{name: "lb_config", group: clusterGroup, args: "<haproxy | keepalived> [--file <path> [--watch] [--reload <command>]] [--zone <zone>] [--proxy-protocol] [--ipv6] [--certificate <file>] | [--address <address/length>,...] [--interface <name>] [--number <1 | 2>] [--peers <address>,...]",
 		least: 1, most: 1, tools: "!", help: "Writes the configuration of a load balancer in front of the cluster", run: balancerConfig},
 }
 
@@ -79,7 +79,7 @@ func (c *call) haproxy(known map[string]balance.Node) (*balance.HAProxy, error) 
 	if err := c.client.get(api("nodes"), &nodes); err != nil {
 		return nil, err
 	}
-	h := &balance.HAProxy{Cluster: o.Cluster, Zone: c.more["zone"], Proxy: c.has("proxy-protocol"), Certificate: c.more["certificate"]}
+	h := &balance.HAProxy{Cluster: o.Cluster, Zone: c.more["zone"], Proxy: c.has("proxy-protocol"), IPv6: c.has("ipv6"), Certificate: c.more["certificate"]}
 	for _, n := range nodes {
 		if b := n.balanced(o.Listeners); n.Running && b.AMQP+b.AMQPS != "" {
 			known[n.Name] = b

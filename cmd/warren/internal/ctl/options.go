@@ -33,7 +33,7 @@ var (
 		"across-all-vhosts": "across-all-vhosts", "no-wait": "no-wait", "home": "home", "encrypted": "encrypted", "by-source": "by-source", "tracking": "tracking",
 		"idempotent": "idempotent", "opt-in": "opt-in", "o": "opt-in", "experimental": "opt-in", "used": "used", "protected-from-deletion": "protected-from-deletion",
 		"?": "help", "pad-to-header": "pad-to-header", "print-stacktrace": "print-stacktrace", "details": "details",
-		"watch": "watch", "errors-only": "errors-only", "disc": "disc", "ram": "ram", "proxy-protocol": "proxy-protocol",
+		"watch": "watch", "errors-only": "errors-only", "disc": "disc", "ram": "ram", "proxy-protocol": "proxy-protocol", "ipv6": "ipv6",
 	}
 	values = map[string]string{
 		"n": "node", "node": "node", "p": "vhost", "vhost": "vhost", "t": "timeout", "timeout": "timeout", "formatter": "formatter",

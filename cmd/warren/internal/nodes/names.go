@@ -43,7 +43,7 @@ func Address(node, own string) (name, address string) {
 	}
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
-		host = address
+		host = strings.Trim(address, "[]")
 		_, port, _ = net.SplitHostPort(own) // a tool may have no address
 	}
 	if named {

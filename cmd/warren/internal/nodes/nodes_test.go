@@ -10,6 +10,7 @@ import (
 func TestWhereANodeListens(t *testing.T) {
 	for node, want := range map[string][2]string{
 		"rabbit@one": {"rabbit@one", "one:9"}, "rabbit@one:7": {"rabbit@one", "one:7"}, "one": {"", "one:9"}, "[::1]:7": {"", "[::1]:7"},
+		"rabbit@::1": {"rabbit@::1", "[::1]:9"}, "rabbit@[::1]": {"rabbit@::1", "[::1]:9"}, "rabbit@[::1]:7": {"rabbit@::1", "[::1]:7"},
 	} {
 		if name, address := Address(node, "two:9"); [2]string{name, address} != want {
 			t.Errorf("%s is %q at %s", node, name, address)
