@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"net"
 	"os"
 	"os/exec"
@@ -15,6 +16,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/journal"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
 // TestAFileSystemWithoutModes, as a folder is that a container shares with its host: the broker starts, and the tools work.
@@ -30,31 +33,44 @@ func TestAFileSystemWithoutModes(t *testing.T) {
 	p.stop()
 }
 
-// TestAFileSystemWithoutSockets: the broker goes on, and says what to do. It does not if the socket was asked for, or fails for another reason.
+// TestAFileSystemWithoutSockets: the tools still reach the broker. If no socket can be made at all it goes on, and says what to do. It does
+// not if the socket was asked for.
 func TestAFileSystemWithoutSockets(t *testing.T) {
+	const reached, alone, fails = "is reached", "says what to do", "fails"
 	for _, c := range []struct {
-		setting string
-		errno   syscall.Errno
-		goesOn  bool
+		setting, temp string
+		errno         syscall.Errno
+		want          string
 	}{
-		{"WARREN_DATA_DIR=d", syscall.EOPNOTSUPP, true},
-		{"WARREN_DATA_DIR=d", syscall.EPERM, true},
-		{"WARREN_DATA_DIR=d", syscall.EAFNOSUPPORT, true},
-		{"WARREN_DATA_DIR=d", 10047, true}, // the same on Windows
-		{"WARREN_DATA_DIR=d", syscall.EACCES, false},
-		{"WARREN_CONTROL_SOCKET=d/control.sock", syscall.EOPNOTSUPP, false},
+		{"WARREN_DATA_DIR=.", ".", syscall.EOPNOTSUPP, reached},
+		{"WARREN_DATA_DIR=.", ".", syscall.EPERM, reached},
+		{"WARREN_DATA_DIR=.", ".", syscall.EIO, reached}, // FUSE
+		{"WARREN_DATA_DIR=.", "missing", syscall.EOPNOTSUPP, alone},
+		{"WARREN_DATA_DIR=.", ".", syscall.EADDRINUSE, fails},
+		{"WARREN_CONTROL_SOCKET=control.sock", ".", syscall.EOPNOTSUPP, fails},
 	} {
-		values, err := settings.Load(settings.Sources{Environ: []string{c.setting}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var said strings.Builder
-		p := &program{values: values, logger: zerolog.New(&said)}
-		_, err = p.openSocket("d/control.sock", func(string) (net.Listener, error) {
-			return nil, &net.OpError{Op: "listen", Net: "unix", Err: os.NewSyscallError("bind", c.errno)}
+		t.Run(c.errno.Error(), func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			t.Setenv("TMPDIR", c.temp)
+			values, err := settings.Load(settings.Sources{Environ: []string{c.setting}})
+			must(t, err)
+			var said strings.Builder
+			p := &program{values: values, logger: zerolog.New(&said), journal: &journal.Journal{}}
+			p.remote = newRemote(p.logger)
+			socket, err := p.openSocket("control.sock", func(string) (net.Listener, error) {
+				return nil, &net.OpError{Op: "listen", Net: "unix", Err: os.NewSyscallError("bind", c.errno)}
+			})
+			if (err != nil) != (c.want == fails) || (socket != nil) != (c.want == reached) || strings.Contains(said.String(), "set control_socket") != (c.want == alone) {
+				t.Fatalf("want that it %s: %v; the log has %s", c.want, err, said.String())
+			}
+			if socket != nil {
+				conn, err := nodes.Dial(t.Context(), "control.sock")
+				must(t, err)
+				must(t, errors.Join(conn.Close(), socket.close()))
+			}
+			if left, err := os.ReadDir("."); err != nil || len(left) > 0 {
+				t.Errorf("left behind: %v, %v", left, err)
+			}
 		})
-		if (err == nil) != c.goesOn || strings.Contains(said.String(), "set control_socket") != c.goesOn {
-			t.Errorf("%s, %v: %v; the log has %s", c.setting, c.errno, err, said.String())
-		}
 	}
 }

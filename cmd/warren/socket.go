@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -46,13 +45,6 @@ type attached struct {
 	ctx      context.Context // cancels the requests
 }
 
-// noSockets are the errors of file systems without sockets, such as Windows shares and folders shared with a virtual machine, and of
-// systems that give the process no Unix sockets at all.
-var noSockets = []error{syscall.EPERM, syscall.EOPNOTSUPP, syscall.EINVAL, syscall.ENOSYS, syscall.EAFNOSUPPORT, winsockNoFamily, winsockNotSupported}
-
-// Windows has numbers of its own for EAFNOSUPPORT and EOPNOTSUPP.
-const winsockNoFamily, winsockNotSupported syscall.Errno = 10047, 10045
-
 // operatorTime bounds reading a request's header, and requests in progress when the broker stops.
 const operatorTime = 5 * time.Second
 
@@ -62,13 +54,14 @@ func (p *program) openSocket(path string, listen func(string) (net.Listener, err
 		return nil, nil
 	}
 	l, err := listen(path)
-	if errors.Is(err, nodes.ErrLongPath) {
-		p.logger.Warn().Str("path", path).Msg("there is no control socket: its path is too long; set control_socket")
-		return nil, nil
+	// File systems without sockets, such as Windows shares and folders shared with a virtual machine, each have an error of their own.
+	_, refused := errors.AsType[*os.SyscallError](err)
+	if refused = refused && !errors.Is(err, syscall.EADDRINUSE) && !p.values.Said("control_socket"); refused {
+		p.logger.Info().Err(err).Msg("no socket can be made in the data directory: the control socket goes to the directory for temporary files")
+		l, err = nodes.ListenElsewhere(path)
 	}
-	if slices.ContainsFunc(noSockets, func(no error) bool { return errors.Is(err, no) }) && !p.values.Said("control_socket") {
-		p.logger.Warn().Err(err).Msg("there is no control socket, which the command-line tools and joining by the cookie need: " +
-			"no socket can be made in the data directory; if its file system has none, set control_socket to a path on another")
+	if refused && err != nil || errors.Is(err, nodes.ErrLongPath) {
+		p.logger.Warn().Err(err).Msg("there is no control socket, which the command-line tools and joining by the cookie need: set control_socket to another path")
 		return nil, nil
 	}
 	if err != nil {

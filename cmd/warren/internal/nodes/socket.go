@@ -15,9 +15,9 @@ const socketPathMax = 100
 // ErrLongPath is returned for a socket whose path is too long, if no shorter one can be made.
 var ErrLongPath = errors.New("its path is too long")
 
-// Dial connects to a control socket, however deep its directory is.
+// Dial connects to a control socket, however deep its directory is, or to the one that ListenElsewhere has made for this path.
 func Dial(ctx context.Context, path string) (net.Conn, error) {
-	short, done, err := shorten(path)
+	short, done, err := shorten(follow(path))
 	if err != nil {
 		return nil, err
 	}
@@ -41,22 +41,24 @@ func Listen(path string) (net.Listener, error) {
 		return l, nil
 	}
 	l.SetUnlinkOnClose(false)
-	return deepListener{l, path}, nil
+	return tidyListener{l, []string{path}}, nil
 }
 
-// deepListener was opened by a path that is gone.
-type deepListener struct {
+// tidyListener removes files when it is closed.
+type tidyListener struct {
 	net.Listener
-	path string
+	paths []string
 }
 
 // Close implements net.Listener.
-func (l deepListener) Close() error {
-	err := l.Listener.Close()
-	if err == nil { // only once: the path may be another process's afterwards
-		_ = os.Remove(l.path) // a leftover is replaced at the next start
+func (l tidyListener) Close() error {
+	if err := l.Listener.Close(); err != nil { // the second time, the paths may be another process's
+		return err
 	}
-	return err
+	for _, path := range l.paths {
+		_ = os.Remove(path) // a leftover is replaced at the next start
+	}
+	return nil
 }
 
 // shorten returns a path by which a socket can be opened until done is called. For a long one, that leads through a link to its directory.

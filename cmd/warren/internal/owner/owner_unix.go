@@ -15,6 +15,12 @@ func Set(dir string, uid, gid int) error {
 	return change(dir, uid, gid, func(_ string, now int) bool { return now != uid })
 }
 
+// Is reports whether a file belongs to a user. It does not follow a link.
+func Is(path string, uid int) bool {
+	info, err := os.Lstat(path)
+	return err == nil && int(info.Sys().(*syscall.Stat_t).Uid) == uid
+}
+
 // GiveBack gives the files that root has made in a directory to the directory's owner. It does nothing for other users than root.
 func GiveBack(dir string) error {
 	if os.Geteuid() != 0 {
