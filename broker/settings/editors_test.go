@@ -147,6 +147,17 @@ func TestAPatternSkipsDirectories(t *testing.T) {
 	}
 }
 
+// TestWhatEditorsKeepBesideAFileIsNotRead, though other hidden files are.
+func TestWhatEditorsKeepBesideAFileIsNotRead(t *testing.T) {
+	dir := write(t, map[string]string{"._a.conf": "\x00\x05\x16\x07", ".#a.conf": "me@host.1", ".a.conf": "channel_max = 7", "a.conf": "heartbeat = 2"})
+	for _, path := range []string{dir, filepath.Join(dir, "*")} {
+		v := load(t, Sources{Environ: []string{"RABBITMQ_CONFIG_FILES=" + path}})
+		if v.Number("heartbeat") != 2 || v.Number("channel_max") != 7 || len(v.Warnings) > 0 {
+			t.Errorf("%s: heartbeat %s, channel_max %s, %q", path, v.Text("heartbeat"), v.Text("channel_max"), v.Warnings)
+		}
+	}
+}
+
 func TestAFileThatOnlyRabbitMQWouldReadIsNamed(t *testing.T) {
 	dir := write(t, map[string]string{"..data/a": "", "a.conf": "heartbeat = 2", "limits": "heartbeat = 3"})
 	v := load(t, Sources{Environ: []string{"RABBITMQ_CONFIG_FILES=" + dir}})

@@ -186,11 +186,16 @@ func glob(pattern string) (list []string, err error) {
 	return list, nil
 }
 
-// FilesIn returns the matches of a pattern in a directory, sorted. dir is taken literally, and an unreadable directory is an error.
+// isCompanion reports whether a name is that of a file which is kept beside another: its attributes by macOS, or a lock by Emacs.
+func isCompanion(name string) bool {
+	return strings.HasPrefix(name, "._") || strings.HasPrefix(name, ".#")
+}
+
+// FilesIn returns the matches of a pattern in a directory, sorted and without companions. dir is taken literally, and an unreadable directory is an error.
 func FilesIn(dir, pattern string) (list []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
-		if fits, _ := filepath.Match(pattern, entry.Name()); fits { // the caller supplies a valid pattern
+		if fits, _ := filepath.Match(pattern, entry.Name()); fits && !isCompanion(entry.Name()) { // the caller supplies a valid pattern
 			list = append(list, filepath.Join(dir, entry.Name()))
 		}
 	}

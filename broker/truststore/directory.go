@@ -25,7 +25,11 @@ func (d Directory) List(_ context.Context, _ map[string]*x509.Certificate, faile
 	}
 	list := map[string]*x509.Certificate{}
 	for _, entry := range entries {
-		text, err := os.ReadFile(filepath.Join(string(d), entry.Name()))
+		path := filepath.Join(string(d), entry.Name())
+		if info, err := os.Stat(path); err == nil && info.IsDir() { // such as those of a mounted Secret
+			continue
+		}
+		text, err := os.ReadFile(path)
 		if err == nil {
 			list[entry.Name()], err = parse(text)
 		}

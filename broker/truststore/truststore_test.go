@@ -43,6 +43,9 @@ func certificate(t *testing.T, serial int64) (*x509.Certificate, string) {
 // TestADirectory is trusted as it is now: what is new is, what is gone is not, and what is none is said once.
 func TestADirectory(t *testing.T) {
 	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "..data"), 0o700); err != nil { // nothing is said of it
+		t.Fatal(err)
+	}
 	one, text := certificate(t, 1)
 	two, other := certificate(t, 2)
 	var said []string
