@@ -115,11 +115,11 @@ func (m *asidePlan) persist(dir string) error {
 // carryOut moves the files that have not moved yet, and removes the plan.
 func (m *asidePlan) carryOut(dir string) (to string, err error) {
 	to = filepath.Join(dir, m.To)
-	if err := os.MkdirAll(to, 0o700); err != nil {
+	if err := MakeDir(to, 0o700); err != nil {
 		return "", err
 	}
 	for _, name := range m.Names {
-		if err := os.Rename(filepath.Join(dir, name), filepath.Join(to, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := move(filepath.Join(dir, name), filepath.Join(to, name)); err != nil {
 			return to, fmt.Errorf("setting aside what is in %s: %w", dir, err)
 		}
 	}
@@ -127,4 +127,43 @@ func (m *asidePlan) carryOut(dir string) (to string, err error) {
 		return to, err
 	}
 	return to, errors.Join(os.Remove(filepath.Join(dir, movingFile)), SyncDir(dir))
+}
+
+// move renames a file, if it exists. A directory that cannot be renamed, such as a mount point, stays, and only its contents move.
+func move(from, to string) error {
+	err := os.Rename(from, to)
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if info, _ := os.Lstat(from); info == nil || !info.IsDir() {
+		return err
+	}
+	return moveContents(from, to)
+}
+
+// moveContents empties a directory into one on another file system. Each file is removed only when its copy is on the disk.
+func moveContents(from, to string) error {
+	files, err := os.ReadDir(from)
+	if err := errors.Join(err, MakeDir(to, 0o700)); err != nil {
+		return err
+	}
+	for _, f := range files {
+		source, target := filepath.Join(from, f.Name()), filepath.Join(to, f.Name())
+		switch {
+		case f.Name() == "lost+found": // the file system's own
+			continue
+		case f.IsDir():
+			err = moveContents(source, target)
+		default:
+			err = errors.Join(vfs.Copy(vfs.Default, source, target), SyncDir(to))
+			_ = os.Chmod(target, 0o600) // it may be a key; not every file system has modes
+		}
+		if err != nil {
+			return err
+		}
+		if err := os.Remove(source); err != nil {
+			return err
+		}
+	}
+	return SyncDir(from)
 }
