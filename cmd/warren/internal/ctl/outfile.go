@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/warrenmq/warren/cmd/warren/internal/interrupt"
 	"github.com/warrenmq/warren/store"
@@ -31,7 +32,7 @@ func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error 
 	}
 	interrupted, stop := interrupt.Context()
 	defer stop()
-	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".part-*")
+	file, beside, err := createPart(name)
 	if err != nil {
 		return fmt.Errorf("%s cannot be written: %w", name, errors.Unwrap(err)) // without the temporary name
 	}
@@ -47,10 +48,49 @@ func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error 
 			return err
 		}
 	}
-	if err := os.Rename(file.Name(), name); err != nil {
+	if beside {
+		err = os.Rename(file.Name(), name)
+	}
+	if !beside || errors.Is(err, syscall.EBUSY) { // the file is mounted, as into a container
+		return overwrite(name, file.Name())
+	}
+	if err != nil {
 		return err
 	}
 	return syncName(name)
+}
+
+// createPart creates the temporary file for name: beside it or, if only name itself can be written there, among the temporary files.
+func createPart(name string) (file *os.File, beside bool, err error) {
+	pattern := filepath.Base(name) + ".part-*"
+	file, err = os.CreateTemp(filepath.Dir(name), pattern)
+	if !errors.Is(err, os.ErrPermission) && !errors.Is(err, syscall.EROFS) {
+		return file, true, err
+	}
+	target, unwritable := os.OpenFile(name, os.O_WRONLY, 0)
+	if unwritable != nil {
+		return nil, false, err
+	}
+	_ = target.Close() // nothing was written
+	file, err = os.CreateTemp("", pattern)
+	return file, false, err
+}
+
+// overwrite gives a file that cannot be replaced the content of another.
+func overwrite(name, from string) error {
+	source, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	target, err := os.OpenFile(name, os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return err
+	}
+	return fillAndClose(target, func(to io.Writer) error {
+		_, err := io.Copy(to, source)
+		return err
+	})
 }
 
 // syncName fsyncs the directory that contains a file.

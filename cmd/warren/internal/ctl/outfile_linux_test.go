@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -24,6 +25,41 @@ func TestAFileWhoseNameCannotBeSyncedIsAFailure(t *testing.T) {
 		if err := writeFile(name, 0o600, content([]byte("text"))); !errors.Is(err, want) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// TestAFileThatCannotBeReplacedIsOverwritten, but only once its new content is complete.
+func TestAFileThatCannotBeReplacedIsOverwritten(t *testing.T) {
+	for name, fix := range map[string]func(*testing.T){
+		"it is mounted": func(t *testing.T) {
+			if err := syscall.Mount("etc/file", "etc/file", "", syscall.MS_BIND, ""); err != nil {
+				t.Skip("nothing can be mounted here:", err)
+			}
+			t.Cleanup(func() { _ = syscall.Unmount("etc/file", 0) }) // the removal of the directory reports a failure
+		},
+		"its directory is read-only": func(t *testing.T) {
+			_ = os.Chmod("etc", 0o555) // the assertions hold either way
+			runtime.LockOSThread()
+			_ = syscall.Setfsuid(65534) // root may write everywhere
+			t.Cleanup(func() { _, _ = syscall.Setfsuid(os.Geteuid()), os.Chmod("etc", 0o700) })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			t.Setenv("TMPDIR", ".")
+			if err := errors.Join(os.Chmod(".", 0o777), os.Mkdir("etc", 0o755), os.WriteFile("etc/file", []byte("old text"), 0o600), os.Chmod("etc/file", 0o666)); err != nil {
+				t.Fatal(err)
+			}
+			fix(t)
+			err := writeFile("etc/file", 0o600, func(io.Writer) error { return io.ErrUnexpectedEOF })
+			if text, _ := os.ReadFile("etc/file"); !errors.Is(err, io.ErrUnexpectedEOF) || string(text) != "old text" {
+				t.Errorf("after a failure it has %q: %v", text, err)
+			}
+			err = writeFile("etc/file", 0o600, content([]byte("new")))
+			if text, _ := os.ReadFile("etc/file"); err != nil || string(text) != "new" {
+				t.Errorf("it has %q: %v", text, err)
+			}
+		})
 	}
 }
 
