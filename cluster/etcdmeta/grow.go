@@ -128,10 +128,10 @@ func (a absentees) remove(ctx context.Context, client *clientv3.Client, members 
 	return nil
 }
 
-// listens reports whether a URL accepts TCP connections.
+// listens reports whether a server is at a URL.
 func listens(at string) bool {
 	_, address, _ := strings.Cut(at, "://")
-	return hosts.Listens(address)
+	return hosts.Probe(context.Background(), address, growPause) == nil
 }
 
 // initial returns the initial cluster for a new member: all members, including itself.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -34,6 +35,38 @@ func TestAMemberIsRemovedRightAfterTheStart(t *testing.T) {
 	}
 	if list, err := client.MemberList(t.Context(), clientv3.WithSerializable()); err != nil || len(list.Members) != 2 {
 		t.Errorf("the members are %v: %v", list, err)
+	}
+}
+
+// TestAProxyIsNotTakenForItsMember: in a service mesh the address of a stopped member accepts connections, and ends them.
+func TestAProxyIsNotTakenForItsMember(t *testing.T) {
+	members := threeMembers(t, zerolog.Nop())
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{members[0].options.ClientURL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	isLast := func(m *etcdserverpb.Member) bool { return m.Name == members[2].options.Name }
+	if _, err := RemoveMember(t.Context(), client, isLast, true); err == nil || !strings.Contains(err.Error(), "is running") {
+		t.Fatalf("removing a member that runs: %v", err)
+	}
+	first := uint64(members[0].running.server.Server.MemberID())
+	members[2].stop()
+	proxy, err := net.Listen("tcp", strings.TrimPrefix(members[2].options.PeerURL, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer proxy.Close()
+	go func() {
+		for conn, err := proxy.Accept(); err == nil; conn, err = proxy.Accept() {
+			_ = conn.Close()
+		}
+	}()
+	if err := CheckWithout(t.Context(), client, first); err == nil || !strings.Contains(err.Error(), "would lose its majority") {
+		t.Errorf("with one other member that runs: %v", err)
+	}
+	if found, err := RemoveMember(t.Context(), client, isLast, true); !found || err != nil {
+		t.Errorf("removing the stopped member: found %v, %v", found, err)
 	}
 }
 

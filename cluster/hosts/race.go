@@ -57,17 +57,3 @@ func closeLosers(outcomes <-chan outcome, pending int) {
 		}
 	}
 }
-
-// Probe connects to an address and hangs up. It returns nil if something listens there.
-func Probe(ctx context.Context, address string, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	conn, err := Dial(ctx, "tcp", address)
-	if err == nil {
-		_ = conn.Close() // nothing was sent
-	}
-	return err
-}
-
-// Listens reports whether an address accepts connections within a second.
-func Listens(address string) bool { return Probe(context.Background(), address, time.Second) == nil }

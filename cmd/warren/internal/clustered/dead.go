@@ -19,7 +19,7 @@ import (
 
 // A lease is long, so that a node survives a pause. But the clients of a node whose process has died reconnect elsewhere immediately, and
 // need what it held: the names of their exclusive queues, and their messages. So other nodes revoke its lease early if two signs agree: its
-// machine refuses connections to its address, and it has stopped renewing the lease.
+// address refuses connections (hosts.Probe), and it has stopped renewing the lease.
 const (
 	// renewEvery is how often a node renews its lease, and checks for dead nodes. Nodes of format.V2 renew theirs less often.
 	renewEvery = 500 * time.Millisecond
