@@ -41,7 +41,8 @@ func (d *smallDisk) used() (bytes int64) {
 }
 
 func (d *smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	return vfs.DiskUsage{AvailBytes: uint64(max(d.size.Load()-d.used(), 0))}, nil
+	size := d.size.Load()
+	return vfs.DiskUsage{AvailBytes: uint64(max(size-d.used(), 0)), TotalBytes: uint64(max(size, 1))}, nil
 }
 
 const blobCount, blobValues, blobBytes = 12, 12, 96 << 10

@@ -163,7 +163,7 @@ func (d *disk) Rename(from, to string) error { return d.failOn(d.FS.Rename(from,
 // GetDiskUsage implements vfs.FS. After ErrUnsupported Pebble keeps its last figure. It would report any other error like a failed compaction.
 func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 	usage, err := d.FS.GetDiskUsage(path)
-	if err != nil {
+	if err != nil || usage == (vfs.DiskUsage{}) { // some file systems, such as ramfs, report no size
 		return usage, vfs.ErrUnsupported
 	}
 	return usage, nil

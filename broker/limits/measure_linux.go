@@ -3,6 +3,7 @@ package limits
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -85,12 +86,21 @@ func DiskSpace(dir string) (free, total uint64, err error) {
 	if err := syscall.Statfs(dir, &info); err != nil {
 		return 0, 0, err
 	}
-	free, total = space(&info)
-	return free, total, nil
+	return space(&info)
 }
 
+// errNoSize is returned for a file system that reports no size, such as ramfs and some of FUSE. It is not full.
+var errNoSize = errors.New("the file system does not tell its size")
+
+// spaceMax caps what network file systems report as their size, up to 16 EiB. Sums, signed integers and JSON can hold it.
+const spaceMax = 1 << 53
+
 // space counts in blocks of Frsize, which are smaller than those of Bsize on some network file systems.
-func space(info *syscall.Statfs_t) (free, total uint64) {
+func space(info *syscall.Statfs_t) (free, total uint64, err error) {
 	block := uint64(cmp.Or(info.Frsize, info.Bsize))
-	return info.Bavail * block, info.Blocks * block
+	if block == 0 || info.Blocks == 0 && info.Bavail == 0 {
+		return 0, 0, errNoSize
+	}
+	most := spaceMax / block
+	return min(info.Bavail, most) * block, min(info.Blocks, most) * block, nil
 }

@@ -3,6 +3,7 @@
 package limits
 
 import (
+	"errors"
 	"os"
 	"syscall"
 	"testing"
@@ -37,11 +38,20 @@ func TestTheLeastLimitOfTheControlGroupsCounts(t *testing.T) {
 	}
 }
 
-// TestDiskSpaceIsCountedInItsBlocks: a network file system reads a mebibyte at a time, and counts in less.
-func TestDiskSpaceIsCountedInItsBlocks(t *testing.T) {
-	free, total := space(&syscall.Statfs_t{Bsize: 1 << 20, Frsize: 4096, Bavail: 10, Blocks: 100})
-	if free != 10*4096 || total != 100*4096 {
-		t.Error(free, total)
+func TestDiskSpaceAsFileSystemsReportIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		info        syscall.Statfs_t
+		free, total uint64
+		err         error
+	}{
+		"it reads more at a time than it counts in": {info: syscall.Statfs_t{Bsize: 1 << 20, Frsize: 4096, Bavail: 10, Blocks: 100}, free: 10 * 4096, total: 100 * 4096},
+		"it is full":     {info: syscall.Statfs_t{Bsize: 4096, Blocks: 100}, total: 100 * 4096},
+		"it has no end":  {info: syscall.Statfs_t{Bsize: 4096, Bavail: 1 << 52, Blocks: 1<<64 - 1}, free: spaceMax, total: spaceMax},
+		"it has no size": {info: syscall.Statfs_t{Bsize: 512}, err: errNoSize},
+	} {
+		if free, total, err := space(&c.info); free != c.free || total != c.total || !errors.Is(err, c.err) {
+			t.Errorf("%s: %d of %d are free: %v", name, free, total, err)
+		}
 	}
 }
 

@@ -84,7 +84,7 @@ func (r *quotaKeeper) maintain(ctx context.Context) error {
 // defragment rewrites the member's file alongside the old one. That must not fill the disk: the node's messages are stored there too, and a
 // failed write of those ends the process.
 func (r *quotaKeeper) defragment(file, used uint64) error {
-	if disk, err := r.disk(); err == nil && disk.AvailBytes < used+diskSpare {
+	if disk, err := r.disk(); err == nil && disk.TotalBytes > 0 && disk.AvailBytes < used+diskSpare {
 		return fmt.Errorf("its file is nearly as large as its quota; to rewrite it, free %d MB more on its disk", (used+diskSpare-disk.AvailBytes)/1e6+1)
 	}
 	r.logger.Info().Uint64("bytes", file).Uint64("used", used).Msg("the embedded etcd is defragmented")

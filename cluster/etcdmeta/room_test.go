@@ -41,7 +41,7 @@ func smallServer(t *testing.T) (s *server, look func()) {
 
 // room keeps the server within the small quota, on a disk that has so many bytes free.
 func (s *server) room(free uint64) *quotaKeeper {
-	disk := func() (vfs.DiskUsage, error) { return vfs.DiskUsage{AvailBytes: free}, nil }
+	disk := func() (vfs.DiskUsage, error) { return vfs.DiskUsage{AvailBytes: free, TotalBytes: 1 << 40}, nil }
 	return &quotaKeeper{server: s.running.server.Server, quota: smallQuota, disk: disk, logger: zerolog.Nop()}
 }
 

@@ -30,7 +30,7 @@ func (d *smallDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 }
 
 func (d *smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	return vfs.DiskUsage{AvailBytes: d.free.Load()}, nil
+	return vfs.DiskUsage{AvailBytes: d.free.Load(), TotalBytes: 1 << 40}, nil
 }
 
 // halves is a machine of which every second batch lives.

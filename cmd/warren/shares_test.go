@@ -74,3 +74,16 @@ func TestAFileSystemWithoutSockets(t *testing.T) {
 		})
 	}
 }
+
+// TestAFileSystemWithoutASize is not taken for a full one.
+func TestAFileSystemWithoutASize(t *testing.T) {
+	dir := t.TempDir()
+	if err := syscall.Mount("ramfs", dir, "ramfs", 0, ""); err != nil {
+		t.Skip("nothing can be mounted here:", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) }) // the removal of the directory reports a failure
+	p := run(t, dir, "--data-dir", "d")
+	command(t, "send", "--url", "amqp://"+p.addr, "q", "body")
+	command(t, "store", "backup", "--data-dir", filepath.Join(dir, "d"), filepath.Join(dir, "copy"))
+	p.stop()
+}

@@ -7,6 +7,7 @@
 package budget
 
 import (
+	"errors"
 	"math"
 	"os"
 	"path/filepath"
@@ -128,7 +129,7 @@ func FitDisk(total uint64, o *store.Options) (reserve uint64) {
 // DiskSize returns the size of the disk that a directory is on, or will be on; 0 if unknown.
 func DiskSize(dir string) uint64 {
 	for {
-		if _, total, err := limits.DiskSpace(dir); err == nil {
+		if _, total, err := limits.DiskSpace(dir); !errors.Is(err, os.ErrNotExist) {
 			return total
 		}
 		above := filepath.Dir(dir)
