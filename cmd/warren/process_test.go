@@ -152,13 +152,20 @@ func run(t *testing.T, dir string, args ...string) *process {
 // ready waits until the broker says that it is.
 func (p *process) ready() {
 	p.t.Helper()
+	isReady := false
+	defer func() {
+		if !isReady {
+			p.t.Logf("the broker said: %s%s", p.stdout.String(), p.stderr.String())
+		}
+	}()
 	eventually(p.t, "the broker is ready", func() bool {
 		select {
 		case <-p.exited:
-			p.t.Fatalf("the broker has ended: %s%s", p.stdout.String(), p.stderr.String())
+			p.t.Fatal("the broker has ended")
 		default:
 		}
-		return strings.Contains(p.stdout.String(), "Server startup complete")
+		isReady = strings.Contains(p.stdout.String(), "Server startup complete")
+		return isReady
 	})
 }
 
