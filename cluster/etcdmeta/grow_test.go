@@ -22,14 +22,21 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
+// client connects to the member until the test ends.
+func (s *server) client() *clientv3.Client {
+	s.t.Helper()
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.options.ClientURL}})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { client.Close() })
+	return client
+}
+
 // TestAMemberIsRemovedRightAfterTheStart, when etcd does not count on the others yet.
 func TestAMemberIsRemovedRightAfterTheStart(t *testing.T) {
 	members := threeMembers(t, zerolog.Nop())
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{members[0].options.ClientURL}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := members[0].client()
 	if found, err := RemoveMember(t.Context(), client, func(m *etcdserverpb.Member) bool { return m.Name == "n2" }, false); !found || err != nil {
 		t.Fatalf("found %v: %v", found, err)
 	}
@@ -41,11 +48,7 @@ func TestAMemberIsRemovedRightAfterTheStart(t *testing.T) {
 // TestAProxyIsNotTakenForItsMember: in a service mesh the address of a stopped member accepts connections, and ends them.
 func TestAProxyIsNotTakenForItsMember(t *testing.T) {
 	members := threeMembers(t, zerolog.Nop())
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{members[0].options.ClientURL}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := members[0].client()
 	isLast := func(m *etcdserverpb.Member) bool { return m.Name == members[2].options.Name }
 	if _, err := RemoveMember(t.Context(), client, isLast, true); err == nil || !strings.Contains(err.Error(), "is running") {
 		t.Fatalf("removing a member that runs: %v", err)

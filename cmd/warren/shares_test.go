@@ -34,7 +34,7 @@ func TestAFileSystemWithoutModes(t *testing.T) {
 }
 
 // TestAFileSystemWithoutSockets: the tools still reach the broker. If no socket can be made at all it goes on, and says what to do. It does
-// not if the socket was asked for.
+// not if the socket was asked for, or fails for another reason.
 func TestAFileSystemWithoutSockets(t *testing.T) {
 	const reached, alone, fails = "is reached", "says what to do", "fails"
 	for _, c := range []struct {
@@ -46,6 +46,9 @@ func TestAFileSystemWithoutSockets(t *testing.T) {
 		{"WARREN_DATA_DIR=.", ".", syscall.EPERM, reached},
 		{"WARREN_DATA_DIR=.", ".", syscall.EIO, reached}, // FUSE
 		{"WARREN_DATA_DIR=.", "missing", syscall.EOPNOTSUPP, alone},
+		{"WARREN_DATA_DIR=.", "missing", syscall.EAFNOSUPPORT, alone},
+		{"WARREN_DATA_DIR=.", "missing", 10047, alone}, // the same on Windows
+		{"WARREN_DATA_DIR=.", ".", syscall.EACCES, fails},
 		{"WARREN_DATA_DIR=.", ".", syscall.EADDRINUSE, fails},
 		{"WARREN_CONTROL_SOCKET=control.sock", ".", syscall.EOPNOTSUPP, fails},
 	} {

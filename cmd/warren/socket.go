@@ -45,6 +45,13 @@ type attached struct {
 	ctx      context.Context // cancels the requests
 }
 
+// hasNoSockets reports whether the system refused to make a socket, for another reason than a rival or a lack of permission. File systems
+// without sockets, such as Windows shares and folders shared with a virtual machine, each have an error of their own.
+func hasNoSockets(err error) bool {
+	_, refused := errors.AsType[*os.SyscallError](err)
+	return refused && !errors.Is(err, syscall.EADDRINUSE) && !errors.Is(err, syscall.EACCES)
+}
+
 // operatorTime bounds reading a request's header, and requests in progress when the broker stops.
 const operatorTime = 5 * time.Second
 
@@ -54,9 +61,8 @@ func (p *program) openSocket(path string, listen func(string) (net.Listener, err
 		return nil, nil
 	}
 	l, err := listen(path)
-	// File systems without sockets, such as Windows shares and folders shared with a virtual machine, each have an error of their own.
-	_, refused := errors.AsType[*os.SyscallError](err)
-	if refused = refused && !errors.Is(err, syscall.EADDRINUSE) && !p.values.Said("control_socket"); refused {
+	refused := hasNoSockets(err) && !p.values.Said("control_socket")
+	if refused {
 		p.logger.Info().Err(err).Msg("no socket can be made in the data directory: the control socket goes to the directory for temporary files")
 		l, err = nodes.ListenElsewhere(path)
 	}

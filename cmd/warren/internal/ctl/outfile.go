@@ -76,7 +76,7 @@ func createPart(name string) (file *os.File, beside bool, err error) {
 	return file, false, err
 }
 
-// overwrite gives a file that cannot be replaced the content of another.
+// overwrite gives a file that cannot be replaced the content of another. If that fails half way, the other is kept.
 func overwrite(name, from string) error {
 	source, err := os.Open(from)
 	if err != nil {
@@ -87,10 +87,14 @@ func overwrite(name, from string) error {
 	if err != nil {
 		return err
 	}
-	return fillAndClose(target, func(to io.Writer) error {
+	err = fillAndClose(target, func(to io.Writer) error {
 		_, err := io.Copy(to, source)
 		return err
 	})
+	if kept := from + ".whole"; err != nil && os.Rename(from, kept) == nil {
+		return fmt.Errorf("%s is incomplete: %w. The whole content is in %s", name, err, kept)
+	}
+	return err
 }
 
 // syncName fsyncs the directory that contains a file.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -60,6 +61,18 @@ func TestAFileThatCannotBeReplacedIsOverwritten(t *testing.T) {
 				t.Errorf("it has %q: %v", text, err)
 			}
 		})
+	}
+}
+
+// TestWhatDoesNotFitIntoAMountedFileIsKept: the file's old content is gone by then.
+func TestWhatDoesNotFitIntoAMountedFileIsKept(t *testing.T) {
+	part := filepath.Join(t.TempDir(), "part")
+	if err := os.WriteFile(part, []byte("new"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := overwrite("/dev/full", part)
+	if text, _ := os.ReadFile(part + ".whole"); !errors.Is(err, syscall.ENOSPC) || !strings.HasSuffix(err.Error(), part+".whole") || string(text) != "new" {
+		t.Errorf("%q is kept: %v", text, err)
 	}
 }
 
