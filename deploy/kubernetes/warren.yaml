@@ -80,6 +80,7 @@ spec:
       containers:
         - name: warren
           image: warren-cluster
+          imagePullPolicy: IfNotPresent # also an image that was loaded into the node by hand
           command: ["sh", "-c", "warren cluster init --authority /authority/authority.pem && exec rabbitmq-server"]
           env:
             - name: POD_NAME
