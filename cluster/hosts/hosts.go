@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -30,6 +31,7 @@ type dnsCache struct {
 // entry is the cached state of a host name.
 type entry struct {
 	addresses []string
+	seen      []string      // see Seen; one for each call
 	err       error         // of the last lookup
 	looking   chan struct{} // closed when the running lookup ends; nil: none runs
 }
@@ -39,6 +41,42 @@ var system = &dnsCache{lookup: net.DefaultResolver.LookupHost, dial: new(net.Dia
 // Dial connects to the first address of a host that answers.
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return system.connect(ctx, network, address)
+}
+
+// Seen adds an IP address to those of the host in address, until forget is called. It is tried after those from the DNS, which may be outdated.
+func Seen(address string, ip netip.Addr) (forget func()) { return system.see(address, ip.String()) }
+
+func (b *dnsCache) see(address, ip string) (forget func()) {
+	host, _, _ := net.SplitHostPort(address) // one that is malformed is never looked up
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e := b.entry(host)
+	e.seen = append(e.seen, ip)
+	return func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		at := slices.Index(e.seen, ip)
+		e.seen = slices.Delete(e.seen, at, at+1)
+	}
+}
+
+// entry returns the entry of a host, with b.mu held.
+func (b *dnsCache) entry(host string) *entry {
+	if b.hosts[host] == nil {
+		b.hosts[host] = &entry{}
+	}
+	return b.hosts[host]
+}
+
+// known returns the addresses to try, in their order.
+func (e *entry) known() []string {
+	list := slices.Clone(e.addresses)
+	for _, ip := range slices.Backward(e.seen) {
+		if !slices.Contains(list, ip) {
+			list = append(list, ip)
+		}
+	}
+	return list
 }
 
 func (b *dnsCache) connect(ctx context.Context, network, address string) (net.Conn, error) {
@@ -64,25 +102,21 @@ func (b *dnsCache) resolve(ctx context.Context, host string) ([]string, error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(e.addresses) == 0 {
-		return nil, e.err
+	if ips := e.known(); len(ips) > 0 {
+		return ips, nil
 	}
-	return e.addresses, nil
+	return nil, e.err
 }
 
 // startLookup begins a lookup, unless one is running. late is nil if there are no cached addresses to fall back on.
 func (b *dnsCache) startLookup(ctx context.Context, host string) (e *entry, over <-chan struct{}, late <-chan time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if e = b.hosts[host]; e == nil {
-		e = &entry{}
-		b.hosts[host] = e
-	}
-	if e.looking == nil {
+	if e = b.entry(host); e.looking == nil {
 		e.looking = make(chan struct{})
 		go b.renew(context.WithoutCancel(ctx), host, e)
 	}
-	if len(e.addresses) > 0 {
+	if len(e.known()) > 0 {
 		late = time.After(freshTime)
 	}
 	return e, e.looking, late

@@ -86,3 +86,40 @@ func TestAHostWithSeveralAddresses(t *testing.T) {
 		})
 	}
 }
+
+// TestAnAddressThatWasSeen is tried after those of the DNS, however that is wrong, and only until it is forgotten.
+func TestAnAddressThatWasSeen(t *testing.T) {
+	for name, c := range map[string]struct {
+		dns  answer
+		want string
+	}{
+		"the DNS is right":          {answer{addresses: "named"}, "named:1"},
+		"the old address is silent": {answer{addresses: "silent"}, "seen:1"},
+		"it refuses":                {answer{addresses: "refusing"}, "seen:1"},
+		"the name is unknown":       {answer{err: errNoHost}, "seen:1"},
+		"the DNS is away":           {answer{takes: time.Hour}, "seen:1"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, tell := dns()
+			tell(c.dns)
+			b.dial = dialByName(new(atomic.Int64))
+			reached := func(address string) string {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if conn, err := b.connect(ctx, "tcp", address); err == nil {
+					return conn.(counted).address
+				}
+				return ""
+			}
+			first, second := b.see("node:2", "seen"), b.see("node:2", "seen")
+			first()
+			if got := reached("node:1"); got != c.want || reached("other:1") == "seen:1" {
+				t.Errorf("%s: %q is reached, want %q; for another host, %q", name, got, c.want, reached("other:1"))
+			}
+			if second(); reached("node:1") == "seen:1" {
+				t.Errorf("%s: the address is not forgotten", name)
+			}
+			synctest.Sleep(lookupTime)
+		})
+	}
+}

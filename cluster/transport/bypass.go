@@ -96,6 +96,9 @@ func (t *Transport) Bypassed() map[uint64]uint64 {
 	return list
 }
 
+// Relays reports whether this node carries the connection of one peer to another.
+func (t *Transport) Relays() bool { return t.bypasses.Load() > 0 }
+
 // dialPeer connects, on behalf of another node, to a peer to which this node is directly connected.
 func (t *Transport) dialPeer(ctx context.Context, number string) (net.Conn, error) {
 	node, _ := strconv.ParseUint(number, 10, 64) // no peer has the number 0

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -104,9 +105,17 @@ func TestABrokenLinkIsBypassed(t *testing.T) {
 			x.second.wait("found", Raft)
 			x.first.Peer(3, "", x.third.address)
 			x.reaches(t, map[uint64]uint64{3: 2})
+			if !x.second.Relays() || x.first.Relays() || x.third.Relays() {
+				t.Errorf("the nodes relay: %t, %t, %t; want only the second", x.first.Relays(), x.second.Relays(), x.third.Relays())
+			}
 			x.mend()
 			x.first.wait("lost", Raft)
 			x.reaches(t, nil)
+			for deadline := time.Now().Add(patience); x.second.Relays(); runtime.Gosched() {
+				if time.Now().After(deadline) {
+					t.Fatal("the second node still counts as a relay")
+				}
+			}
 		})
 	}
 }

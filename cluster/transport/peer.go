@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -32,12 +33,13 @@ type peer struct {
 	stop      context.CancelFunc
 	conn      *grpc.ClientConn
 	lanes     [lanes]laneOut
-	attempts  atomic.Int64              // to connect, since a lane was last opened
-	mute      atomic.Bool               // the last direct attempt opened no lane, and left no time for a bypass
-	opened    atomic.Pointer[time.Time] // when the connection's first lane opened; nil: none yet
-	bypass    atomic.Pointer[bypass]    // nil: the connection is direct
-	mended    atomic.Bool               // a bypass was ended on purpose
-	back      chan struct{}             // capacity 1: signals that the peer has connected to this node
+	attempts  atomic.Int64               // to connect, since a lane was last opened
+	mute      atomic.Bool                // the last direct attempt opened no lane, and left no time for a bypass
+	opened    atomic.Pointer[time.Time]  // when the connection's first lane opened; nil: none yet
+	source    atomic.Pointer[netip.Addr] // this node's end of the last connection
+	bypass    atomic.Pointer[bypass]     // nil: the connection is direct
+	mended    atomic.Bool                // a bypass was ended on purpose
+	back      chan struct{}              // capacity 1: signals that the peer has connected to this node
 
 	absent  atomic.Bool                   // see Absent
 	returns atomic.Pointer[chan struct{}] // closed when an absent peer is back; nil: it is retried as usual
@@ -113,6 +115,7 @@ func (p *peer) dial(ctx context.Context, _ string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.source.Store(new(ipOf(conn.LocalAddr())))
 	return &idleTimeoutConn{conn, p.transport.Silence}, nil
 }
 
@@ -215,7 +218,8 @@ func (p *peer) backOff(after error) {
 func (p *peer) send(lane Lane) error {
 	ctx, cancel := context.WithCancelCause(metadata.AppendToOutgoingContext(p.ctx, headerLane, strconv.Itoa(int(lane))))
 	defer cancel(nil)
-	stream, err := p.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+service+"/Messages")
+	stream, err := p.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+service+"/Messages",
+		grpc.PerRPCCredentials(sourceHeader{p}))
 	if err != nil {
 		return err
 	}

@@ -69,6 +69,7 @@ func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
 		return err
 	}
 	if p, err := t.peer(from); err == nil {
+		defer p.noteSource(ctx)()
 		p.skipPause() // the peer is back, and waits for answers
 	}
 	beating.Go(func() { t.beat(ctx, func() error { return stream.SendMsg([][]byte{}) }) })

@@ -71,7 +71,8 @@ func (t *Transport) serveThrough(_ any, stream grpc.ServerStream) error {
 	}
 	ctx := stream.Context()
 	connect, to := t.dialPeer, metadata.ValueFromIncomingContext(ctx, headerPeer)
-	if len(to) == 0 {
+	bypass := len(to) > 0
+	if !bypass {
 		connect, to = t.Connect, metadata.ValueFromIncomingContext(ctx, headerAddress)
 	}
 	if connect == nil || len(to) != 1 {
@@ -80,6 +81,10 @@ func (t *Transport) serveThrough(_ any, stream grpc.ServerStream) error {
 	conn, err := connect(ctx, to[0])
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
+	}
+	if bypass {
+		t.bypasses.Add(1)
+		defer t.bypasses.Add(-1)
 	}
 	if err := stream.SendMsg([][]byte{}); err != nil {
 		return errors.Join(err, conn.Close())

@@ -84,6 +84,7 @@ type Transport struct {
 	server   *grpc.Server
 	protocol string        // the version that it speaks
 	required atomic.Uint32 // see Require
+	bypasses atomic.Int32  // see Relays
 
 	mu    sync.RWMutex
 	peers map[uint64]*peer
