@@ -272,7 +272,7 @@ func (o *EmbedOptions) config() (*embed.Config, error) {
 		// A member is identified by its certificate, not by its source address, which may be translated (NAT).
 		c.PeerTLSInfo.SkipClientSANVerify = true
 	}
-	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapCore{o.Logger}, zap.WithPanicHook(panicAdvice{o})))
+	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(serverLog(o.Logger), zap.WithPanicHook(panicAdvice{o})))
 	return c, c.Validate()
 }
 

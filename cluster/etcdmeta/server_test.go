@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -106,7 +107,7 @@ func TestAByteOrderMarkIsNamed(t *testing.T) {
 func TestASlowRequestIsLoggedInAShortLine(t *testing.T) {
 	var log strings.Builder
 	request := bytes.NewBufferString("txn:<" + strings.Repeat("ü", 1<<20))
-	zap.New(zapCore{zerolog.New(&log)}).Warn("apply request took too long", zap.Stringer("request", request), zap.String("prefix", "short"))
+	zap.New(serverLog(zerolog.New(&log))).Warn("apply request took too long", zap.Stringer("request", request), zap.String("prefix", "short"))
 	if line := log.String(); len(line) > 2*fieldMax || !strings.Contains(line, `"request":"txn:<ü`) || !strings.Contains(line, `ü..."`) || !strings.Contains(line, `"short"`) {
 		t.Errorf("%d bytes: %.2000s", len(line), line)
 	}
@@ -115,10 +116,26 @@ func TestASlowRequestIsLoggedInAShortLine(t *testing.T) {
 // TestABacklogIsNotLogged: a member that starts with one says so some 30,000 times a second.
 func TestABacklogIsNotLogged(t *testing.T) {
 	var log strings.Builder
-	zap.New(zapCore{zerolog.New(&log)}).Warn("failed to publish local member to cluster through raft", zap.Error(rpctypes.ErrTooManyRequests))
+	zap.New(serverLog(zerolog.New(&log))).Warn("failed to publish local member to cluster through raft", zap.Error(rpctypes.ErrTooManyRequests))
 	if log.Len() > 0 {
 		t.Error(log.String())
 	}
+}
+
+// TestRepeatedWarningsDoNotFloodTheLog, nor hide others: while a member's address is silent, etcd warns ten times a second.
+func TestRepeatedWarningsDoNotFloodTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		logger := zap.New(serverLog(zerolog.New(&log)))
+		for range 900 {
+			logger.Warn("dropped internal Raft message since sending buffer is full")
+			synctest.Sleep(100 * time.Millisecond)
+		}
+		logger.Warn("slow fdatasync")
+		if dropped := strings.Count(log.String(), "dropped"); dropped != 6 || !strings.Contains(log.String(), "slow fdatasync") {
+			t.Errorf("in a minute and a half, %d lines on dropped messages, want 6, and one on the sync:\n%.2000s", dropped, log.String())
+		}
+	})
 }
 
 // TestAStopLogsNoError but a listener that fails does.
@@ -135,7 +152,7 @@ func TestAStopLogsNoError(t *testing.T) {
 	if n := logged.Load(); n != 0 {
 		t.Fatalf("%d errors are logged", n)
 	}
-	zap.New(zapCore{s.options.Logger}).Error("setting up serving from embedded etcd failed.", zap.Error(syscall.EMFILE))
+	zap.New(serverLog(s.options.Logger)).Error("setting up serving from embedded etcd failed.", zap.Error(syscall.EMFILE))
 	if logged.Load() != 1 {
 		t.Error("the failure is not logged")
 	}

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/rs/zerolog"
 	"go.uber.org/zap/zapcore"
@@ -22,6 +23,14 @@ func (w panicAdvice) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
 			"else run rabbitmqctl forget_cluster_node %s on another node, and join anew. etcd says: %s", w.Dir, w.Name, e.Message)
 	}
 	zapcore.WriteThenPanic.OnWrite(e, fields)
+}
+
+// repeatsMost is how often a minute the same message is logged: etcd warns of each heartbeat that it cannot send, and of each slow request.
+const repeatsMost = 3
+
+// serverLog returns the log of an embedded member.
+func serverLog(logger zerolog.Logger) zapcore.Core {
+	return zapcore.NewSamplerWithOptions(zapCore{logger}, time.Minute, repeatsMost, 0)
 }
 
 // zapCore passes etcd's warnings and errors to the log, and drops the rest.
