@@ -14,10 +14,10 @@ func keepPrivate(dir string) error {
 		return err
 	}
 	if info.Mode()&os.ModeSticky != 0 { // a shared directory, such as /tmp
-		return fmt.Errorf("others on this machine can read the data directory %s", dir)
+		return fmt.Errorf("other users can read the data directory %s: use a directory of its own", dir)
 	}
 	if err := os.Chmod(dir, info.Mode()&^others); err != nil {
-		return fmt.Errorf("others on this machine can read the data directory, and that cannot be changed: %w", err)
+		return fmt.Errorf("other users who can reach the data directory can read it: have its owner run chmod o-rwx (%w)", err)
 	}
 	return nil
 }

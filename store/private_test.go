@@ -22,3 +22,15 @@ func TestOthersCannotReadTheData(t *testing.T) {
 		}
 	}
 }
+
+// TestASharedDirectoryIsReported, and is no error: Kubernetes gives a pod a volume that it does not own.
+func TestASharedDirectoryIsReported(t *testing.T) {
+	dir, reported := t.TempDir(), false
+	must(t, os.Chmod(dir, 0o777|os.ModeSticky))
+	s, err := Open(dir, Options{Log: t.Errorf, Exposed: func(error) { reported = true }})
+	must(t, err)
+	must(t, s.Close())
+	if !reported {
+		t.Error("nobody is told that others can read the data")
+	}
+}

@@ -43,6 +43,8 @@ type Options struct {
 	Fatal func(error)
 	// Log receives messages for the operator: damage, and Pebble's own errors. Default: dropped.
 	Log func(format string, args ...any)
+	// Exposed is told if other users can read the directory, and that cannot be changed. It may be nil.
+	Exposed func(error)
 	// Begins is the format that an empty directory begins with. Default: the newest.
 	Begins format.Version
 	// ReadOnly opens an existing directory without changing anything in it.
@@ -136,8 +138,8 @@ func Open(dir string, o Options) (*Store, error) {
 		return nil, err
 	}
 	if !o.ReadOnly && o.FS == vfs.Default {
-		if err := keepPrivate(dir); err != nil {
-			o.Log("%v", err)
+		if err := keepPrivate(dir); err != nil && o.Exposed != nil {
+			o.Exposed(err)
 		}
 	}
 	var skipped []error

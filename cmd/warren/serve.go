@@ -249,7 +249,7 @@ const readPatience = 30 * time.Second
 func (s *server) openStore(ctx context.Context, dir string, memory uint64, config *broker.Config) error {
 	options := store.Options{
 		Fatal: config.Fatal, Stuck: s.damage.note, Log: func(format string, args ...any) { s.logger.Error().Msgf("store: "+format, args...) },
-		Patience: readPatience, Stop: ctx.Done(),
+		Patience: readPatience, Stop: ctx.Done(), Exposed: func(err error) { s.logger.Warn().Msg(err.Error()) },
 	}
 	budget.SizeStore(memory, &options)
 	budget.FitFiles(limits.FilesKept(), &options)
