@@ -84,6 +84,9 @@ func TestALinkBetweenTwoNodesFails(t *testing.T) {
 		h.doctorSays(i, fmt.Sprintf("node n%d reaches n%d only through n%d", j+1, i+1, (j+1)%3+1))
 		w.goesOn(t)
 		h.serve(fmt.Sprint("without link ", i))
+		if said, code := h.tool((j+1)%3, "rabbitmq-diagnostics", "check_if_node_is_quorum_critical"); code == 0 {
+			t.Errorf("the node that links the two others may stop: %s", said)
+		}
 		t.Logf("nodes %d and %d apart: longest time without a confirm, by queue: %v", i+1, j+1, w.gaps())
 		a.mend(b)
 		b.mend(a)

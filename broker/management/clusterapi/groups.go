@@ -352,13 +352,25 @@ func (q *request) checkCritical() (*api.Answer, error) {
 	if s.Nodes.Single() || len(s.Nodes.Nodes()) == 1 {
 		return api.OK(api.Object{"status": "ok", "reason": "single node cluster"})
 	}
-	members := map[uint64]int{}
+	members, links := map[uint64]int{}, s.onlyRelay()
 	for _, g := range s.groupViews(q.Context()) {
-		groups[g.id], members[g.id] = g.critical(s.Nodes.Self), len(g.wanted.Members)
+		members[g.id] = len(g.wanted.Members)
+		groups[g.id] = g.critical(s.Nodes.Self) || links && members[g.id] >= 3
 	}
 	return q.checkQueues("There are quorum queues that would lose their quorum if the target node is shut down", groups, func(one *topology.Queue) bool {
 		return one.Type != "classic" || members[one.Group] >= 3
 	})
+}
+
+// onlyRelay reports whether two other nodes are running, and they need this one to reach each other.
+func (s *API) onlyRelay() bool {
+	others := 0
+	for _, n := range s.Nodes.Nodes() {
+		if n.Alive && n.ID != s.Nodes.Self {
+			others++
+		}
+	}
+	return others == 2 && s.Nodes.Relays()
 }
 
 // checkLeaders fails if any quorum queue selected by the path has no leader.

@@ -31,7 +31,7 @@ func (n *Node) clusterAPI() cluster.Cluster {
 		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, SurveyEtcd: n.surveyEtcd, Unreadable: n.registry.Unreadable, Expiry: n.expiry, EtcdExpiry: n.etcdExpiry,
 		Forget: n.forget, ForgetRest: n.forgetRest, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Renew: n.renew,
 		Thawed: n.current.rights.Thawed, Bypassed: n.network.Bypassed, Standby: n.standby, ReadCopy: n.readCopy, EtcdNodes: n.etcdNodes, Addr: n.bound,
-		LacksRoom: n.host.LacksRoom,
+		LacksRoom: n.host.LacksRoom, Relays: n.network.Relays,
 		Rebalance: func() int { return n.rebalance(func(uint64) bool { return true }) },
 		RebalanceGroups: func(groups []uint64) int {
 			return n.rebalance(func(id uint64) bool { return slices.Contains(groups, id) })
