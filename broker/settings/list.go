@@ -113,7 +113,7 @@ var nodeSettings = []Setting{
 	{Name: "etcd_peer_listen", Kind: Address, Default: "127.0.0.1:2380", Text: "address on which the embedded etcd member listens for other members"},
 	{Name: "etcd_address", Text: "client address that the embedded etcd member advertises; default: etcd_listen"},
 	{Name: "etcd_peer_address", Text: "peer address that the embedded etcd member advertises; default: etcd_peer_listen"},
-	{Name: "etcd_members", Text: "initial members of the embedded etcd, as comma-separated NAME=PEER_URL, the same on all of them; default: this node alone"},
+	{Name: "etcd_members", Text: "initial members of the embedded etcd, as comma-separated NAME=PEER_URL, the same on all of them; a node that comes later joins them; default: this node alone"},
 
 	// Listeners, with RabbitMQ's keys.
 	{Name: "listeners.tcp.$name", Kind: Address, Text: "an address for AMQP; a port without a host listens on all interfaces"},

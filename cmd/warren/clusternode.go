@@ -147,7 +147,7 @@ func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*cl
 		if o.OwnsEtcd() {
 			return nil, fmt.Errorf("%w: %w", err, errNeedsReset)
 		}
-		return nil, fmt.Errorf("%w: to bring it back, empty its data directory, run warren cluster join, and start it once without etcd_members", err)
+		return nil, fmt.Errorf("%w: to bring it back, empty its data directory but for the directory cluster, and start it while the others run", err)
 	}
 	if err != nil && chosen && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("%w; most nodes have to run, and to reach each other on ports like this one's: %s, %s and %s",

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -46,24 +48,60 @@ func TestForgettingWhatOnlyEtcdKnows(t *testing.T) {
 	r.expect(0, "forget_cluster_node n3", 69, "there is no node n3")
 }
 
-// TestAForgottenNodeOfAListSaysHowItComesBack: no reset helps, since the list gives its member of etcd the number that was removed.
-func TestAForgottenNodeOfAListSaysHowItComesBack(t *testing.T) {
+// TestTheNodesOfAListAreReplacedAndAdded as the pods of a StatefulSet are: all have the same settings, at every start.
+func TestTheNodesOfAListAreReplacedAndAdded(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long")
 	}
-	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3), ports: freePorts(t, 3*portsOfNode)}
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3), ports: freePorts(t, 4*portsOfNode)}
 	t.Setenv("WARREN_ETCD_MEMBERS", "n1=http://"+c.ports[3]+",n2=http://"+c.ports[portsOfNode+3]+",n3=http://"+c.ports[2*portsOfNode+3])
+	refused := func(i int, advice string) {
+		t.Helper()
+		if c.begin(i); c.nodes[i].ends() != 1 || !strings.Contains(c.nodes[i].stderr.String(), advice) {
+			t.Fatalf("node %d does not end with the advice to %s: %s", i+1, advice, c.nodes[i].stderr.String())
+		}
+	}
+	loseDisk := func(i int) {
+		if err := os.RemoveAll(filepath.Join(c.dir, fmt.Sprint("n", i+1))); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for i := range c.nodes {
 		c.begin(i)
+		if i == 1 {
+			c.nodes[1].ready() // the third is a founder, though it is late
+		}
 	}
 	c.whole()
 	c.healthy(0, 3)
+
 	c.nodes[2].stop()
 	c.must(0, "forget_cluster_node n3")
+	refused(2, "empty its data directory")
+	loseDisk(2)
 	c.begin(2)
-	if code := c.nodes[2].ends(); code != 1 || !strings.Contains(c.nodes[2].stderr.String(), "once without etcd_members") {
-		t.Errorf("exit code %d: %s", code, c.nodes[2].stderr.String())
+	c.healthy(0, 3)
+
+	c.nodes[0].stop()
+	loseDisk(0)
+	refused(0, "run rabbitmqctl forget_cluster_node n1")
+	c.must(1, "forget_cluster_node n1")
+	c.begin(0)
+	c.healthy(1, 3)
+
+	// The fourth is not in the list. Its first start ends before it has a vote.
+	taken, err := net.Listen("tcp", c.ports[3*portsOfNode+1])
+	if err != nil {
+		t.Fatal(err)
 	}
+	c.nodes = append(c.nodes, nil)
+	refused(3, "choose another with cluster_listen")
+	taken.Close()
+	c.begin(3)
+	c.healthy(0, 4)
+	c.nodes[3].stop()
+	c.begin(3)
+	c.healthy(0, 4)
 }
 
 // TestANodeThatWasStartedUnderAnothersName is refused, also while that one is down, and leaves no voter behind when it is forgotten.

@@ -7,6 +7,7 @@
 #
 # The image is that of deploy/Containerfile, built with TAGS=none: put its name where it says "warren-cluster". Every node holds
 # the authority's key, in that secret: there are no tokens here. Keep warren-authority somewhere safe, or remove it.
+# docs/containers.md says how to add, remove and replace nodes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -95,7 +96,7 @@ spec:
             - {name: WARREN_ETCD_ADDRESS, value: "$(POD_NAME).warren-nodes:2379"}
             - {name: WARREN_ETCD_PEER_LISTEN, value: "0.0.0.0:2380"}
             - {name: WARREN_ETCD_PEER_ADDRESS, value: "$(POD_NAME).warren-nodes:2380"}
-            - name: WARREN_ETCD_MEMBERS
+            - name: WARREN_ETCD_MEMBERS # those that begin the cluster; further pods join them
               value: "warren-0=https://warren-0.warren-nodes:2380,warren-1=https://warren-1.warren-nodes:2380,warren-2=https://warren-2.warren-nodes:2380"
             - name: WARREN_DEFAULT_USER
               valueFrom: {secretKeyRef: {name: warren-user, key: name}}
@@ -121,6 +122,9 @@ spec:
             periodSeconds: 20
             timeoutSeconds: 10
             failureThreshold: 6
+          lifecycle:
+            preStop: # a ready pod may still be catching up. With large backlogs raise this, and the grace period
+              exec: {command: [rabbitmq-upgrade, await_online_quorum_plus_one, --timeout, "90"]}
           resources:
             requests: {cpu: 500m, memory: 1Gi}
             limits: {memory: 2Gi}

@@ -132,6 +132,9 @@ func newNode(o Options) *Node {
 }
 
 func (n *Node) open(ctx context.Context) error {
+	if err := n.findListed(ctx); err != nil {
+		return err
+	}
 	uuid, err := n.identify(ctx)
 	if err != nil {
 		return err

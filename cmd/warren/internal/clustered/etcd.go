@@ -21,6 +21,17 @@ import (
 // membersPart is the prefix of the membership keys, after the cluster's prefix.
 const membersPart = "cluster/"
 
+// findListed has a new member of etcd join the cluster of its list of members, if that has begun without it.
+func (n *Node) findListed(ctx context.Context) error {
+	if n.Embed == nil || n.OwnsEtcd() || !n.Embed.Fresh() {
+		return nil
+	}
+	return n.retryEtcd(ctx, func() (err error) {
+		n.Grow, err = n.Embed.FindRunning(ctx, n.EtcdTLS)
+		return err
+	})
+}
+
 // openEtcd connects to the metadata, in this process or elsewhere.
 func (n *Node) openEtcd(ctx context.Context) (err error) {
 	if err := n.retryEtcd(ctx, func() error { return n.embed(ctx) }); err != nil {
@@ -28,8 +39,10 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 	}
 	endpoints := n.Endpoints
 	if n.etcd != nil {
-		if n.learner, _ = n.etcd.Learner(); n.learner {
-			endpoints = n.Grow // a learner does not serve clients
+		if n.learner, _ = n.etcd.Learner(); n.learner { // it does not serve clients
+			if endpoints = n.Grow; len(endpoints) == 0 {
+				endpoints = n.etcd.Others()
+			}
 		}
 	}
 	err = n.retryEtcd(ctx, func() (err error) { // with a user, dialling includes the login
