@@ -38,7 +38,7 @@ type entry struct {
 
 var system = &dnsCache{lookup: net.DefaultResolver.LookupHost, dial: new(net.Dialer).DialContext, hosts: map[string]*entry{}}
 
-// Dial connects to the first address of a host that answers.
+// Dial connects to the first address of a host that answers. Its errors are those of net.Dial.
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return system.connect(ctx, network, address)
 }
@@ -85,8 +85,8 @@ func (b *dnsCache) connect(ctx context.Context, network, address string) (net.Co
 		return b.dial(ctx, network, address)
 	}
 	ips, err := b.resolve(ctx, host)
-	if len(ips) == 0 {
-		return nil, err
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 	}
 	return b.race(ctx, network, ips, port)
 }

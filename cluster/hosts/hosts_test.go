@@ -108,3 +108,18 @@ func TestAnAddressNeedsNoDNS(t *testing.T) {
 		}
 	}
 }
+
+// TestALookupFailsLikeADial: callers tell by that a host that is not there from one that gives a wrong answer.
+func TestALookupFailsLikeADial(t *testing.T) {
+	for _, a := range []answer{{err: errNoHost}, {err: errFailing}, {takes: time.Hour}} {
+		synctest.Test(t, func(t *testing.T) {
+			b, tell := dns()
+			tell(a)
+			_, err := attempt(t, b, "node:1")
+			if op, is := errors.AsType[*net.OpError](err); !is || op.Op != "dial" {
+				t.Errorf("%+v: %#v", a, err)
+			}
+			synctest.Sleep(lookupTime)
+		})
+	}
+}

@@ -194,3 +194,18 @@ func TestANodeSaysWhatWouldEndItsWait(t *testing.T) {
 		t.Errorf("a peer that waits for its own cluster: %s", said)
 	}
 }
+
+// TestASinglePodBeginsAlone: the names of the other pods lead nowhere. They are malformed here, so that no DNS is asked.
+func TestASinglePodBeginsAlone(t *testing.T) {
+	for size, begins := range map[string]bool{"1": true, "3": false} {
+		plan := planOf(t, pods+".target_cluster_size_hint = "+size, "RABBITMQ_NODENAME=rabbit@mq-0..test")
+		s, err := Open(plan, Options{Cookie: "QJXKZVRMTBWPLHGDYNSA", Listen: "127.0.0.1:0", Address: "mq-0..test:25672", Logger: zerolog.Nop()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v := s.Ask(t.Context()); v.Begin != begins {
+			t.Errorf("one of %s: %+v", size, v)
+		}
+		s.Close()
+	}
+}
