@@ -3,6 +3,7 @@
 package hosts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -98,14 +99,18 @@ func (b *dnsCache) resolve(ctx context.Context, host string) ([]string, error) {
 	case <-over:
 	case <-late:
 	case <-ctx.Done():
-		return nil, &net.DNSError{Err: "the DNS has not answered yet", Name: host, IsTimeout: true, UnwrapErr: ctx.Err()}
+		return nil, unanswered(host, ctx.Err())
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if ips := e.known(); len(ips) > 0 {
 		return ips, nil
 	}
-	return nil, e.err
+	return nil, cmp.Or(e.err, unanswered(host, nil)) // an address that was seen may have been forgotten meanwhile
+}
+
+func unanswered(host string, cause error) error {
+	return &net.DNSError{Err: "the DNS has not answered yet", Name: host, IsTimeout: true, UnwrapErr: cause}
 }
 
 // startLookup begins a lookup, unless one is running. late is nil if there are no cached addresses to fall back on.

@@ -123,3 +123,15 @@ func TestAnAddressThatWasSeen(t *testing.T) {
 		})
 	}
 }
+
+func TestTheOnlyAddressIsForgottenDuringALookup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, tell := dns()
+		tell(answer{takes: time.Hour})
+		time.AfterFunc(freshTime/2, b.see("node:1", "seen"))
+		if conn, err := b.connect(t.Context(), "tcp", "node:1"); err == nil {
+			t.Errorf("no error, and the connection %v", conn)
+		}
+		synctest.Sleep(lookupTime)
+	})
+}
