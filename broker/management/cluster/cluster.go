@@ -37,7 +37,7 @@ type Cluster struct {
 	SurveyEtcd func(context.Context) (crowding string, silent []string)
 	// Bypassed maps each node that this node reaches only through a relay to the relaying node.
 	Bypassed func() map[uint64]uint64
-	// Relays reports whether this node is such a relay.
+	// Relays reports whether this node is such a relay. It may be nil.
 	Relays func() bool
 	// Standby returns the member of etcd that is used in place of this node's own; "" if none is.
 	Standby func() string

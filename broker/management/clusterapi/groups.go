@@ -370,7 +370,7 @@ func (s *API) onlyRelay() bool {
 			others++
 		}
 	}
-	return others == 2 && s.Nodes.Relays()
+	return others == 2 && s.Nodes.Relays != nil && s.Nodes.Relays()
 }
 
 // checkLeaders fails if any quorum queue selected by the path has no leader.
