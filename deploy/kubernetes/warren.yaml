@@ -124,7 +124,7 @@ spec:
             failureThreshold: 6
           lifecycle:
             preStop: # a ready pod may still be catching up. With large backlogs raise this, and the grace period
-              exec: {command: [rabbitmq-upgrade, await_online_quorum_plus_one, --timeout, "90"]}
+              exec: {command: [rabbitmq-upgrade, await_online_quorum_plus_one, -t, "90"]}
           resources:
             requests: {cpu: 500m, memory: 1Gi}
             limits: {memory: 2Gi}
