@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -111,11 +110,7 @@ func TestABrokenLinkIsBypassed(t *testing.T) {
 			x.mend()
 			x.first.wait("lost", Raft)
 			x.reaches(t, nil)
-			for deadline := time.Now().Add(patience); x.second.Relays(); runtime.Gosched() {
-				if time.Now().After(deadline) {
-					t.Fatal("the second node still counts as a relay")
-				}
-			}
+			ceases(t, "the second node counts as a relay", x.second.Relays)
 		})
 	}
 }

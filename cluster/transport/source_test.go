@@ -54,9 +54,8 @@ func TestAPeerIsFoundWhereItConnectsFrom(t *testing.T) {
 			if c.found {
 				stayed.wait("found", Raft)
 			}
-			if stayed.Close(); hosts.Listens(address) {
-				t.Error("the address outlasts the connection")
-			}
+			stayed.Close()
+			ceases(t, "the address outlasts the connection", func() bool { return hosts.Listens(address) })
 		})
 	}
 }

@@ -19,6 +19,18 @@ import (
 // patience bounds every wait for what must happen.
 const patience = 20 * time.Second
 
+// ceases waits until something no longer holds: gRPC does not wait for the handlers of streams that have ended.
+func ceases(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for again, over := time.Tick(10*time.Millisecond), time.After(patience); holds(); {
+		select {
+		case <-again:
+		case <-over:
+			t.Fatal(what)
+		}
+	}
+}
+
 // noted is what a handler heard.
 type noted struct {
 	from uint64
