@@ -37,31 +37,31 @@ build:
 run: build
 	bin/warren $(ARGS)
 
-# The queue machine has no goroutines: the race detector would only make its random tests fifteen times slower.
-MACHINE := ./broker/queue
-OTHERS   = $$($(GO) list ./... | grep -v -e /cmd/warren$$ -e /broker/queue$$)
+# These start no goroutines, as a test in docs checks. The race detector would only make their tests fifteen times slower.
+SEQUENTIAL := broker/queue broker/queue/runs broker/pattern broker/shares docs
+OTHERS      = $$($(GO) list ./... | grep -v $(patsubst %,-e /%$$,cmd/warren $(SEQUENTIAL)))
 
 ## test: what every change has to pass, in minutes. What takes long is in test-long
 test: vet
 	@$(if $(RACE),,echo "no C compiler found: testing without the race detector")
 	@$(MAKE) --no-print-directory -j2 test-program test-packages
 
-# These two leave each other room: the second mostly waits.
+# These two leave each other room: the second often waits.
 test-packages:
-	$(GO) test $(RACE) -short -timeout 20m $(OTHERS)
-	$(GO) test -short -timeout 20m $(MACHINE)
+	$(GO) test $(RACE) -short -timeout 30m $(OTHERS)
+	$(GO) test -short -timeout 30m $(SEQUENTIAL:%=./%)
 
 test-program:
-	$(GO) test $(RACE) -short -timeout 20m ./cmd/warren
+	$(GO) test $(RACE) -short -timeout 30m ./cmd/warren
 
-# The names of the tests that ask for testing.Short, between bars. A test in docs sees to it that nothing else asks.
-SHORTENED = $$(find . -name '.?*' -prune -o -name '*_test.go' -exec \
-	awk -F'[ (]' '/^func /{ name = $$2 } /testing\.Short\(/{ print name }' {} + | paste -sd'|' -)
+# The files with tests that ask for testing.Short, and the names of these between bars. A test in docs sees to it that nothing else asks.
+SHORTENING = $(shell grep -rl --include='*_test.go' 'testing\.Short' protocol store cluster broker cmd/warren/internal)
+SHORTENED  = $$(awk -F'[ (]' '/^func /{ name = $$2 } /testing\.Short\(/{ print name }' $(SHORTENING) | paste -sd'|' -)
 
-## test-long: those tests of the packages that test shortens or leaves out, in their full length
+## test-long: those tests of the packages that test shortens or leaves out, in their full length; LONG=-race with the race detector
 test-long:
-	$(GO) test $(RACE) -timeout 40m -run "^($(SHORTENED))\$$" $(OTHERS)
-	$(GO) test -timeout 40m -run "^($(SHORTENED))\$$" $(MACHINE)
+	@echo go test $(LONG) of the tests that ask for testing.Short
+	@$(GO) test $(LONG) -timeout 60m -run "^($(SHORTENED))\$$" $(addprefix ./,$(sort $(dir $(SHORTENING))))
 
 # Go's cache of results does not see a variable that is read before the tests begin: it would answer with that of test-long.
 ## test-encrypted: the broker's tests in encrypted vhosts
@@ -114,7 +114,8 @@ balancer-test:
 	$(GO) test -run 'TestBalancers$$' -v -count=1 -timeout 10m ./cmd/warren
 
 ## nightly: every long test in its long form, one after another, for hours
-nightly: portable test-32 test-packages test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
+nightly: portable test-32 test-packages test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
+	$(MAKE) test-long LONG=$(RACE)
 	$(MAKE) check-history HISTORY="60m 120m"
 	$(MAKE) power-test POWER=2m DRIVES="ext4 ext4,data=writeback,nodelalloc xfs btrfs"
 	$(GO) test -run 'TestOneLossDuringAChange' -count=1 -timeout 60m ./cluster/raftlog -args -loss-orders 6

@@ -19,7 +19,11 @@ var drawnSeeds = flag.Uint64("drawn.seeds", 100, "how many histories TestRequest
 // TestRequestsThatCrossFaults: two clients send requests without waiting for answers, while groups lag, leaders change and links break.
 // Their channels and connections end in every way. What is left in the queues must agree with what they were told.
 func TestRequestsThatCrossFaults(t *testing.T) {
-	for seed := range *drawnSeeds {
+	seeds := *drawnSeeds
+	if testing.Short() {
+		seeds /= 4
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d := newDrawing(t, seed, func(span time.Duration) { time.Sleep(span) })

@@ -280,3 +280,22 @@ func TestMakeSplitsNoPath(t *testing.T) {
 		}
 	}
 }
+
+// TestWhatRunsWithoutTheRaceDetectorStartsNoGoroutine: the packages that the Makefile calls sequential, with their tests.
+func TestWhatRunsWithoutTheRaceDetectorStartsNoGoroutine(t *testing.T) {
+	text, err := os.ReadFile("../Makefile")
+	list := regexp.MustCompile(`(?m)^SEQUENTIAL := (.+)$`).FindSubmatch(text)
+	if list == nil {
+		t.Fatal("the Makefile has no such list", err)
+	}
+	sequential := strings.Fields(string(list[1]))
+	positions, syntax := parse(t, func(path, _ string) bool { return slices.Contains(sequential, filepath.ToSlash(filepath.Dir(path))) })
+	for _, file := range syntax {
+		for node := range ast.Preorder(file) {
+			_, starts := node.(*ast.GoStmt)
+			if s, ok := node.(*ast.SelectorExpr); starts || ok && (s.Sel.Name == "Go" || s.Sel.Name == "AfterFunc") {
+				t.Errorf("%s: a goroutine is started: take the package out of SEQUENTIAL in the Makefile", positions.Position(node.Pos()))
+			}
+		}
+	}
+}

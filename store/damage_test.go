@@ -254,6 +254,9 @@ func TestAMissingBlobFileIsReportedAtTheStart(t *testing.T) {
 
 // TestDamageInALargeValueIsFoundAtOnce: a search for the bit that was flipped would take minutes.
 func TestDamageInALargeValueIsFoundAtOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	fs := realFiles(t)
 	s := openAt(t, fs)
 	large := make([]byte, 16<<20)

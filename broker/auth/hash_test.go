@@ -91,6 +91,9 @@ func TestRecordsThatNoPasswordFits(t *testing.T) {
 }
 
 func TestHashIsSaltedAndVerifies(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	for _, algorithm := range []string{SHA256, SHA512, MD5, PBKDF2, Argon2, Default} {
 		if !Known(algorithm) {
 			t.Errorf("%s is not known", algorithm)

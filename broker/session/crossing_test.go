@@ -20,7 +20,11 @@ var crossingSeeds = flag.Uint64("crossing.seeds", 400, "how many histories TestR
 // TestRequestsThatCrossAnEnding: a client sends requests on three channels without waiting for answers, while the group and the metadata lag.
 // Its channels end, and then its connection. What is left in the queues must agree with what it was told.
 func TestRequestsThatCrossAnEnding(t *testing.T) {
-	for seed := range *crossingSeeds {
+	seeds := *crossingSeeds
+	if testing.Short() {
+		seeds /= 4
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				x := newCrossing(t, seed)

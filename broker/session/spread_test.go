@@ -65,6 +65,9 @@ func TestMessagesForManyQueuesCountAsMany(t *testing.T) {
 
 // TestLikeMessagesOfATransactionShareAVeryWideRoute, although the first alone counts for more than a part.
 func TestLikeMessagesOfATransactionShareAVeryWideRoute(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	const queues, messages = 17_000, 100
 	n := newNode(t)
 	n.env.Budgets.Transactions.Resize(4 << 20)

@@ -195,7 +195,11 @@ func TestWhatIsMadeAgainInOneStepIsNewer(t *testing.T) {
 
 // TestANodeThatFollowsInLeapsRoutesAsOneThatStarts, also if the metadata were copied in between; and its earlier Catalogs stay as they were.
 func TestANodeThatFollowsInLeapsRoutesAsOneThatStarts(t *testing.T) {
-	for seed := range uint64(10) {
+	seeds := uint64(10)
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
 		random, w := rand.New(rand.NewPCG(3, seed)), newWorld(t)
 		c := w.Catalog()
 		had, _ := w.pairs()

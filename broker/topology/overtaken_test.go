@@ -78,6 +78,9 @@ func past(t *testing.T, all []deed, steps []string) *world {
 
 // TestTwoNodesAtOnce: a change that another node overtakes ends as if one had come after the other.
 func TestTwoNodesAtOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		all := deeds(t)
 		for _, steps := range [][]string{nil, {"declare", "user"}, {"declare", "bind auto q"}, {"declare", "bind auto p", "user", "permission", "policy"}} {

@@ -27,6 +27,10 @@ import (
 
 // TestAMemberAloneStartsAgain with a log that it compacts while it replays it. It is asked to lead at every moment of that.
 func TestAMemberAloneStartsAgain(t *testing.T) {
+	starts := 30
+	if testing.Short() {
+		starts = 6
+	}
 	const changes = 150 // etcd compacts after 100
 	defer func(usual time.Duration) { hurryEvery = usual }(hurryEvery)
 	hurryEvery = time.Nanosecond
@@ -35,7 +39,7 @@ func TestAMemberAloneStartsAgain(t *testing.T) {
 	for i := range changes {
 		first.commit(meta.Txn{Ops: []meta.Op{put(fmt.Sprint(i), "")}})
 	}
-	for range 30 {
+	for range starts {
 		s.stop()
 		s.start()
 	}

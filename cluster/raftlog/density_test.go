@@ -137,6 +137,9 @@ func inPasses(count, step int) (order []int) {
 
 // TestWhatABacklogReads in whichever order it leaves. Its entries have 240 messages, and the cache holds a sixth of these.
 func TestWhatABacklogReads(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	const bursts, count = 64, 64 * burstMessages
 	for name, c := range map[string]struct {
 		order        []int

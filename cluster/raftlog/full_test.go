@@ -82,6 +82,9 @@ func (p *play) askWhileSearching(ticks uint64) {
 
 // TestAFullDiskWaitsWhileTheLeaderReadsItsCopy, however long that takes, unless the group needs it meanwhile.
 func TestAFullDiskWaitsWhileTheLeaderReadsItsCopy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	for name, c := range map[string]struct {
 		then   func(*play)
 		needed bool

@@ -50,6 +50,10 @@ func (c *cluster) reaches(id uint64) (from, to uint64) {
 // TestALaggardIsSentTheState: one that was away for longer than the log reaches back gets a state and what lives, reads it,
 // goes on, and finds it after a restart.
 func TestALaggardIsSentTheState(t *testing.T) {
+	absences := uint64(2)
+	if testing.Short() {
+		absences = 1
+	}
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, small).long()
 		leader := c.leader(0)
@@ -57,7 +61,7 @@ func TestALaggardIsSentTheState(t *testing.T) {
 		away := leader%nodes + 1
 		c.applied(away)
 		before := c.newestSnapshot(away).Generation // not 0 if the others had gone on before it first answered
-		for range 2 {                               // the second time it replaces one that was sent
+		for range absences {                        // the second time it replaces one that was sent
 			_, had := c.reaches(away)
 			c.stop(away)
 			for from := uint64(0); from <= had; from, _ = c.reaches(leader) { // how many entries that makes, chance decides
@@ -71,8 +75,8 @@ func TestALaggardIsSentTheState(t *testing.T) {
 			c.start(away)
 			c.readable(away)
 		}
-		if generation := c.newestSnapshot(away).Generation; generation != before+2 {
-			t.Errorf("it was sent %d states, want 2", generation-before)
+		if generation := c.newestSnapshot(away).Generation; generation != before+absences {
+			t.Errorf("it was sent %d states, want %d", generation-before, absences)
 		}
 		c.stop(leader)
 		for id, n := range c.nodes {

@@ -161,6 +161,9 @@ func TestAMemberWhoseDiskHangsIsNotCatchingUp(t *testing.T) {
 
 // TestAFullDiskEndsWhatIsKeptForOthers, also if the group is idle and its snapshot is new.
 func TestAFullDiskEndsWhatIsKeptForOthers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	b := newBacklog(t, 20, 300<<10)
 	b.without(4)
 	if kept := b.kept(); kept < 4 {

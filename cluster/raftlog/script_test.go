@@ -42,6 +42,9 @@ import (
 //	generations 1                    what lies where on its disk
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		if testing.Short() && strings.Contains(path, "half_back") {
+			t.Skip("long: each sync copies its large entries")
+		}
 		seeded(t, 1)
 		p := &play{t: t, random: rand.New(rand.NewPCG(1, 1))}
 		t.Cleanup(func() {

@@ -481,7 +481,11 @@ func TestSimulation(t *testing.T) {
 
 // TestASeedIsPlayedTheSameAgain: who is told of a seed can look for what went wrong.
 func TestASeedIsPlayedTheSameAgain(t *testing.T) {
-	for seed := range uint64(10) {
+	seeds := uint64(10)
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
 		var before *history
 		for range 2 {
 			seeded(t, seed)

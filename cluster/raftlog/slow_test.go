@@ -91,8 +91,13 @@ func (s *slowDisks) wantSteady(ticks int, among ...uint64) {
 }
 
 // eachSlowness runs a test with syncs from a third of an election's time to several of them, on disks that have other work or none.
-func eachSlowness(t *testing.T, test func(t *testing.T, takes int, busy bool)) {
-	for _, takes := range []int{3, 7, 14, 30, 60} {
+// The short form has one length of a sync.
+func eachSlowness(t *testing.T, short bool, test func(t *testing.T, takes int, busy bool)) {
+	lengths := []int{3, 7, 14, 30, 60}
+	if short {
+		lengths = []int{14}
+	}
+	for _, takes := range lengths {
 		for _, busy := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%d ticks, busy %v", takes, busy), func(t *testing.T) {
 				seeded(t, uint64(takes))
@@ -104,7 +109,7 @@ func eachSlowness(t *testing.T, test func(t *testing.T, takes int, busy bool)) {
 
 // TestALeaderStaysWhenMostDisksAreSlow: nobody would do better.
 func TestALeaderStaysWhenMostDisksAreSlow(t *testing.T) {
-	eachSlowness(t, func(t *testing.T, takes int, busy bool) {
+	eachSlowness(t, testing.Short(), func(t *testing.T, takes int, busy bool) {
 		all := withSlowDisks(t, map[uint64]int{1: takes, 2: takes, 3: takes}, busy)
 		if all.wantSteady(2*slowTicks, 1); all.isSlow(2) != (takes > stallTicks) {
 			t.Errorf("2 is slow: %v", all.isSlow(2))
@@ -123,7 +128,7 @@ func TestMembersWithSlowDisksElectALeader(t *testing.T) {
 	} {
 		for _, slow := range [][]uint64{{2}, {3}, {2, 3}} {
 			t.Run(fmt.Sprint(name, slow), func(t *testing.T) {
-				eachSlowness(t, func(t *testing.T, takes int, busy bool) {
+				eachSlowness(t, testing.Short(), func(t *testing.T, takes int, busy bool) {
 					s := withSlowDisks(t, map[uint64]int{slow[0]: takes, slow[len(slow)-1]: takes}, busy)
 					s.pass(2 * takes)
 					fault(s)
@@ -137,7 +142,7 @@ func TestMembersWithSlowDisksElectALeader(t *testing.T) {
 
 // TestALeaderWithASlowDiskHandsOver to a member with a quick one, and is known as slow until it has been quick for a while.
 func TestALeaderWithASlowDiskHandsOver(t *testing.T) {
-	eachSlowness(t, func(t *testing.T, takes int, busy bool) {
+	eachSlowness(t, testing.Short(), func(t *testing.T, takes int, busy bool) {
 		s := withSlowDisks(t, map[uint64]int{1: takes + 1}, busy)
 		s.pass(slowTicks + 10*takes)
 		s.wantSteady(4*takes, 2, 3)
