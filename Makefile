@@ -63,7 +63,7 @@ test-long:
 	@echo go test $(LONG) of the tests that ask for testing.Short
 	@$(GO) test $(LONG) -timeout 60m -run "^($(SHORTENED))\$$" $(addprefix ./,$(sort $(dir $(SHORTENING))))
 
-# Go's cache of results does not see a variable that is read before the tests begin: it would answer with that of test-long.
+# Go's cache of results does not see a variable that is read before the tests begin: it would answer with that of a run without it.
 ## test-encrypted: the broker's tests in encrypted vhosts
 test-encrypted:
 	WARREN_TEST_ENCRYPTED=1 $(GO) test $(RACE) -count=1 -timeout 40m ./broker
