@@ -55,6 +55,21 @@ does('a file that was edited has to be chosen again', async ({ page }) => {
   rmSync(directory, { recursive: true });
 });
 
+does('a file is not sent with the length that it had before an edit, as Firefox would', async ({ page }) => {
+  await api('PUT', 'queues/%2F/resized', {});
+  await page.reload();
+  await go(page, 'queues/%2F/resized');
+  for (const size of [1, 100]) {
+    await press('From a file …');
+    const field = dialog().getByLabel('File');
+    await field.setInputFiles({ name: 'resized.jsonl', mimeType: 'text/plain', buffer: Buffer.from('{}\n{}\n') });
+    await field.evaluate((input, value) => { Object.defineProperty(input.files[0], 'size', { value }); }, size);
+    await press('Put them there', dialog());
+    assert.match(await dialog().getByText(/again\.|refused/).textContent(), /Choose it again\.$/);
+    await press('Cancel', dialog());
+  }
+});
+
 does('a saved file is named after its vhost, in any script', async ({ page }) => {
   await api('PUT', `vhosts/${encodeURIComponent('склад/1')}`, {});
   await page.reload();

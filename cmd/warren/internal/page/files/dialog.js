@@ -61,7 +61,7 @@ export function ask(question) {
       try {
         const values = fields.map((f) => [f.name, read(f, entered(made, f))]);
         const edited = values.filter((_, i) => JSON.stringify(entered(made, fields[i])) !== offered[i]);
-        for (const [, value] of values) if (value instanceof File) await mustBeReadable(value);
+        for (const [, value] of values) if (value instanceof File) await mustBeUnchanged(value);
         await question.run(Object.fromEntries(values), Object.fromEntries(edited));
         dialog.close();
         resolve();
@@ -149,13 +149,20 @@ function read({ kind, label, least }, given) {
   return numberOf(given);
 }
 
-/** A browser refuses a file that has changed since it was chosen. Sending it would look like a broker that does not answer. @param {File} file */
-async function mustBeReadable(file) {
-  try {
-    await file.slice(0, 1).arrayBuffer();
-  } catch {
-    throw new RangeError(`${visible(file.name)} has changed, or cannot be read. Choose it again.`);
-  }
+/**
+ * Refuses a file that has changed since it was chosen. Chromium would not send it, which looks like a broker that does not answer.
+ * Firefox would send as many bytes as it had then: only its beginning, or a request that never ends.
+ * @param {File} file
+ */
+async function mustBeUnchanged(file) {
+  if (await lengthOf(file).catch(() => undefined) !== file.size) throw new RangeError(`${visible(file.name)} has changed, or cannot be read. Choose it again.`);
+}
+
+/** How many bytes a file has now. @param {File} file */
+async function lengthOf(file) {
+  let length = 0;
+  await file.stream().pipeTo(new WritableStream({ write: (part) => { length += part.length; } }));
+  return length;
 }
 
 /** Says for a moment what was done, or what was not. @param {string} text @param {boolean} [failed] */
