@@ -14,14 +14,15 @@ import (
 // openedPath is a path and the file that it named when it was opened. An open file can still be written and synced after it is unlinked,
 // but the next start would not find it. The zero value is for a virtual file system.
 type openedPath struct {
-	path string
-	file fileID
+	path    string
+	file    fileID
+	unknown bool // the file could not be identified, so any at the path counts as it
 }
 
 // identifyPath records which file a path names.
 func identifyPath(path string) (openedPath, error) {
 	file, _, err := identify(path)
-	return openedPath{path, file}, err
+	return openedPath{path: path, file: file, unknown: err != nil && !isAbsent(err)}, err
 }
 
 // lost reports whether the path has stopped naming the file, or the file is shorter than size. On any other error it returns false, and the
@@ -31,7 +32,11 @@ func (p openedPath) lost(size int64) bool {
 		return false
 	}
 	now, has, err := identify(p.path)
-	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && (!now.is(p.file) || has < size)
+	return isAbsent(err) || err == nil && (!p.unknown && !now.is(p.file) || has < size)
+}
+
+func isAbsent(err error) bool {
+	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
 // checkPlace verifies, by the lock file, that the data directory was not removed or replaced. New files would go into whatever directory has its name.

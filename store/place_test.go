@@ -143,3 +143,21 @@ func TestADirectoryThatIsNoLongerInItsPlace(t *testing.T) {
 		})
 	}
 }
+
+// TestAFileThatCouldNotBeIdentified is not taken for lost because of that. Its loss is still noticed.
+func TestAFileThatCouldNotBeIdentified(t *testing.T) {
+	for name, change := range logChanges {
+		path := filepath.Join(t.TempDir(), "file")
+		if err := os.Symlink(path, path); err != nil { // a loop stands in for an error that passes
+			t.Skip(err)
+		}
+		place, err := identifyPath(path)
+		must(t, errors.Join(os.Remove(path), os.WriteFile(path, []byte("text"), 0o600)))
+		if err == nil || place.lost(4) {
+			t.Errorf("it counts as lost after %v", err)
+		}
+		if must(t, change(path)); !place.lost(4) {
+			t.Errorf("it was %s, and does not count as lost", name)
+		}
+	}
+}

@@ -88,10 +88,10 @@ func (s *Store) sweepRound() (busy, waits bool, err error) {
 			return false, false, err
 		}
 	}
-	inUse, err := s.values.Purge(!w.hurry)
+	inUse := s.values.Purge(!w.hurry)
 	busy = len(sparse) > 0
 	w.hurry = w.hurry && busy
-	return busy, young || inUse || dead > 0, err
+	return busy, young || inUse || dead > 0, nil
 }
 
 // free drops the dead files, and packs sparse ones.
@@ -295,6 +295,6 @@ func (s *Store) dropDeadValues() error {
 		}
 	}
 	s.removeUnpinned()
-	_, err := s.values.Purge(false)
-	return err
+	s.values.Purge(false)
+	return nil
 }

@@ -291,14 +291,14 @@ func TestAClosedStoreLeavesNoDeadFiles(t *testing.T) {
 	}
 }
 
-// TestAFileThatCannotBeRemovedIsNamed, and keeps no other on the disk.
+// TestAFileThatCannotBeRemovedIsNamed, keeps no other on the disk, and does not end the process.
 func TestAFileThatCannotBeRemovedIsNamed(t *testing.T) {
 	for _, ending := range []string{values.Ending, ".sst"} {
 		fs, said := vfs.NewMem(), make(chan string, 16)
 		var failed atomic.Bool
 		o := smallOptions(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind == errorfs.OpRemove && strings.HasSuffix(op.Path, ending) && !failed.Swap(true) {
-				return &os.PathError{Op: "remove", Path: op.Path, Err: syscall.EIO}
+				return &os.PathError{Op: "remove", Path: op.Path, Err: syscall.EBUSY}
 			}
 			return nil
 		})))

@@ -1,9 +1,6 @@
 package values
 
-import (
-	"errors"
-	"slices"
-)
+import "slices"
 
 // sparesMax is how many files are kept for reuse. Further ones are removed.
 const sparesMax = 4
@@ -19,16 +16,16 @@ func (l *Log) Remove(number uint64) {
 }
 
 // Purge frees the files that were dropped or replaced. With keepSpares some stay, to be overwritten. It reports whether others are still
-// being read, and need another call.
-func (l *Log) Purge(keepSpares bool) (again bool, err error) {
+// being read, and need another call. A file that cannot be removed stays until the next start.
+func (l *Log) Purge(keepSpares bool) (again bool) {
 	unused, inputs, again := l.takeUnused()
 	for _, in := range inputs {
 		_ = in.Close() // it was only read
 	}
 	for _, f := range l.beyondSpares(unused, keepSpares) {
-		err = errors.Join(err, l.unlink(l.path(f)))
+		l.unlink(l.path(f))
 	}
-	return again, err
+	return again
 }
 
 // takeUnused takes the retired files without users, and their inputs. more reports whether there are others.

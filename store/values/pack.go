@@ -77,7 +77,8 @@ func (l *Log) Pack(number uint64, live []Ref) error {
 			return err
 		}
 		if err := errors.Join(l.writePacked(out, in, live), out.Close()); err != nil {
-			return errors.Join(err, l.unlink(path+unfinished))
+			l.unlink(path + unfinished)
+			return err
 		}
 		if err := errors.Join(l.FS.Rename(path+unfinished, path), l.syncDir()); err != nil {
 			return err

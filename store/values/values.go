@@ -17,7 +17,6 @@ import (
 	"hash/crc32"
 	"maps"
 	"math"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -254,10 +253,5 @@ func (l *Log) syncDir() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// unlink removes a file, unless somebody else has.
-func (l *Log) unlink(path string) error {
-	if err := l.FS.Remove(path); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
-}
+// unlink removes a file that is not needed. Open finds one that stays, so a failure is only for the file system to report.
+func (l *Log) unlink(path string) { _ = l.FS.Remove(path) }

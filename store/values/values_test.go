@@ -74,8 +74,8 @@ func names(t *testing.T, fs vfs.FS) string {
 
 func purge(t *testing.T, l *Log, keepSpares bool) {
 	t.Helper()
-	if again, err := l.Purge(keepSpares); again || err != nil {
-		t.Fatal(again, err)
+	if l.Purge(keepSpares) {
+		t.Fatal("a file is still being read")
 	}
 }
 
@@ -158,11 +158,10 @@ func TestAFileThatIsReadIsNotFreed(t *testing.T) {
 	must(t, l.Sync())
 	must(t, l.withInput(1, func(*input) error {
 		l.Remove(1)
-		again, err := l.Purge(false)
-		if !again || names(t, fs) == "" {
+		if !l.Purge(false) || names(t, fs) == "" {
 			t.Error("the file is gone")
 		}
-		return err
+		return nil
 	}))
 	if purge(t, l, false); names(t, fs) != "" {
 		t.Error(names(t, fs))
