@@ -2,7 +2,9 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -39,6 +41,18 @@ func moveDir(fs vfs.FS, from, to string) error {
 
 // SyncDir returns when the entries of a directory are on the disk.
 func SyncDir(dir string) error { return syncDirIn(vfs.Default, dir) }
+
+// SyncName returns when the name of a file that was written for a user is on the disk. Its error says that the file is there.
+func SyncName(name string) error {
+	target, err := filepath.EvalSymlinks(name)
+	if err == nil {
+		err = SyncDir(filepath.Dir(target))
+	}
+	if err != nil {
+		return fmt.Errorf("%s is written, but may be gone after a power cut: %w", name, err)
+	}
+	return nil
+}
 
 func syncDirIn(fs vfs.FS, dir string) error {
 	d, err := fs.OpenDir(dir)

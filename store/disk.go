@@ -23,6 +23,7 @@ import (
 type disk struct {
 	vfs.FS
 	dir      string
+	readOnly bool
 	lock     openedPath
 	failure  *failure
 	now      func() time.Time
@@ -123,9 +124,9 @@ func (d *disk) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts .
 	return d.watch(d.FS.OpenReadWrite(name, category, opts...))
 }
 
-// OpenDir implements vfs.FS: directories are synced too.
+// OpenDir implements vfs.FS: directories are synced too. Pebble opens them even if it only reads.
 func (d *disk) OpenDir(name string) (vfs.File, error) {
-	if !d.own(d.PathJoin(name, "x")) {
+	if d.readOnly || !d.own(d.PathJoin(name, "x")) {
 		return d.FS.OpenDir(name)
 	}
 	return d.watch(d.FS.OpenDir(name))

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -97,4 +98,59 @@ func TestNoPowerCutAtAStartLosesAMarkerOrItsManifest(t *testing.T) {
 		}
 		left = nil
 	}
+}
+
+// TestAnyCallOfAStartMayFail: one after another, each is made to fail once. Nothing panics, a store that only reads never ends the process,
+// and the next start finds everything.
+func TestAnyCallOfAStartMayFail(t *testing.T) {
+	whole := vfs.NewCrashableMem()
+	s := openAt(t, whole)
+	s.set(t, "x0", "in a table")
+	must(t, s.DB.Flush())
+	s.set(t, "x1", "in the log")
+	killed := copyOf(whole)
+	must(t, s.Close())
+	for name, o := range map[string]Options{"writing": {}, "reading": {ReadOnly: true}, "salvaging": {ReadOnly: true, Salvage: true}} {
+		for call, reached := 1, true; reached; call++ {
+			var left *vfs.MemFS
+			if left, reached = startWithAFailure(t, copyOf(killed), o, call); reached {
+				after := openAt(t, left)
+				after.want(t, "x0", "in a table")
+				after.want(t, "x1", "in the log")
+				must(t, after.Close())
+			}
+			if t.Failed() {
+				t.Fatalf("%s, call %d", name, call)
+			}
+		}
+	}
+}
+
+// startWithAFailure opens and closes a store, and fails one of its calls to the file system, if it makes that many. It returns what the
+// process leaves behind.
+func startWithAFailure(t *testing.T, fs *vfs.MemFS, o Options, call int) (left *vfs.MemFS, reached bool) {
+	t.Helper()
+	var calls atomic.Int64
+	o.MemTableBytes = 64 << 10
+	o.FS = errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if calls.Add(1) == int64(call) {
+			return &os.PathError{Op: fmt.Sprint(op.Kind), Path: op.Path, Err: syscall.EIO}
+		}
+		return nil
+	}))
+	over := make(chan *vfs.MemFS, 1)
+	o.Fatal = func(err error) {
+		if o.ReadOnly {
+			t.Errorf("it ends the process: %v", err)
+		}
+		over <- copyOf(fs)
+		select {} // as the process does not go on
+	}
+	go func() {
+		if s, err := Open("data", o); err == nil {
+			_ = s.Close() // it may meet the failure
+		}
+		over <- copyOf(fs)
+	}()
+	return <-over, calls.Load() >= int64(call)
 }

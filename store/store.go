@@ -196,7 +196,7 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	}
 	s := &Store{dir: dir, lock: lock, say: o.Log, readOnly: o.ReadOnly, failure: &failure{fatal: o.Fatal}, pending: make(chan commit, pendingMax), pacer: newPacer()}
 	s.stall.opened, s.stall.now = o.now(), o.now
-	d := &disk{FS: o.FS, dir: dir, failure: s.failure, now: o.now, written: written{bytes: meter.New()}}
+	d := &disk{FS: o.FS, dir: dir, readOnly: o.ReadOnly, failure: s.failure, now: o.now, written: written{bytes: meter.New()}}
 	if err == nil && o.FS == vfs.Default && !o.ReadOnly {
 		d.lock, err = identifyPath(o.FS.PathJoin(dir, lockFile))
 	}

@@ -229,8 +229,5 @@ func replay(log *entries.Store, set *queue.Set) (next uint64, err error) {
 func Export(dir string, master sealing.Service, to io.Writer) (Result, error) {
 	w := bufio.NewWriterSize(to, 1<<20)
 	r, err := Read(dir, master, jsonline.NewWriter(w).Write)
-	if err != nil {
-		return r, err
-	}
-	return r, w.Flush()
+	return r, cmp.Or(err, w.Flush()) // also after an error, so that the output ends with a whole line
 }

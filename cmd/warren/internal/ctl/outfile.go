@@ -28,7 +28,7 @@ func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error 
 		if err := fillAndClose(file, fill); err != nil || absent == nil {
 			return err
 		}
-		return syncName(name)
+		return store.SyncName(name)
 	}
 	interrupted, stop := interrupt.Context()
 	defer stop()
@@ -57,7 +57,7 @@ func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error 
 	if err != nil {
 		return err
 	}
-	return syncName(name)
+	return store.SyncName(name)
 }
 
 // createPart creates the temporary file for name: beside it or, if only name itself can be written there, among the temporary files.
@@ -95,18 +95,6 @@ func overwrite(name, from string) error {
 		return fmt.Errorf("%s is incomplete: %w. The whole content is in %s", name, err, kept)
 	}
 	return err
-}
-
-// syncName fsyncs the directory that contains a file.
-func syncName(name string) error {
-	target, err := filepath.EvalSymlinks(name)
-	if err == nil {
-		err = store.SyncDir(filepath.Dir(target))
-	}
-	if err != nil {
-		return fmt.Errorf("%s is written, but may be gone after a power cut: %w", name, err)
-	}
-	return nil
 }
 
 // content returns a fill function that writes text.

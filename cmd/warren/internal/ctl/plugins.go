@@ -11,6 +11,7 @@ import (
 
 	httpapi "github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/plaintext"
+	"github.com/warrenmq/warren/store"
 )
 
 const pluginsGroup = "Plugin Management"
@@ -262,7 +263,7 @@ func writePlugins(file, text string) (written bool, err error) {
 		err = errors.Join(f.Truncate(int64(len(text))), f.Sync())
 	}
 	if err = errors.Join(err, f.Close()); err == nil && absent != nil {
-		err = syncName(file)
+		err = store.SyncName(file)
 	}
 	return err == nil, err
 }

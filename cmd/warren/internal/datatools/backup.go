@@ -99,7 +99,7 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 		_ = os.Remove(to.Name()) // if it stays, its name marks it as partial
 		return fmt.Errorf("there is no backup: %w", err)
 	}
-	if err := store.SyncDir(filepath.Dir(file)); err != nil {
+	if err := store.SyncName(file); err != nil {
 		return err
 	}
 	fmt.Printf("%s: %s, written in %.1f s\n", file, describeBackup(&r), time.Since(began).Seconds())
