@@ -93,14 +93,17 @@ type process struct {
 	exited  chan struct{}
 }
 
-// peak is the most memory that was resident in a process so far, in bytes.
+// peak is the most memory that was resident in a process so far, in bytes. gVisor tells only what is resident now.
 func (p *process) peak() int64 {
 	p.t.Helper()
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(string(data), "VmHWM:")
+	_, rest, told := strings.Cut(string(data), "VmHWM:")
+	if !told {
+		_, rest, _ = strings.Cut(string(data), "VmRSS:")
+	}
 	kilobytes, err := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
 	if err != nil {
 		p.t.Fatal(err)
