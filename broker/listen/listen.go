@@ -86,6 +86,10 @@ func (l *Listener) Accept() (net.Conn, error) {
 			continue
 		}
 		conn, err := socket.Accept()
+		if err == nil && conn.LocalAddr() == nil { // Go ignores a failure of getsockname
+			_ = conn.Close()
+			return nil, errors.New("the system does not tell the connection's local address")
+		}
 		if err == nil || !errors.Is(err, net.ErrClosed) {
 			return conn, err
 		}

@@ -39,6 +39,8 @@ type EmbedOptions struct {
 	TLS   *EmbedTLS // nil: unencrypted
 	// Guard wraps the listener at PeerURL. Nil: it is not wrapped.
 	Guard func(*net.TCPListener) net.Listener
+	// Failed is called if the member has stopped accepting clients, as etcd does for good after one error of its listener. It may be nil.
+	Failed func(error)
 	// MaxOps is the member's limit of operations in one transaction. Default EmbeddedMaxOps.
 	MaxOps uint
 	// MaxBytes is the member's limit of bytes in one transaction. Default EmbeddedMaxBytes.

@@ -105,12 +105,13 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	led := server.Server.LeaderChangedNotify()
 	peers.serve(server)
 	e := &Embedded{server: server, peers: peers}
-	e.tend(context.WithoutCancel(ctx), config.QuotaBackendBytes, o.Logger)
+	running := e.tend(context.WithoutCancel(ctx), config.QuotaBackendBytes, o.Logger)
 	hurried, stop := context.WithCancel(ctx)
 	defer stop()
 	go e.forceElection(hurried)
 	select {
 	case <-server.Server.ReadyNotify():
+		e.runs.Go(func() { e.watchListeners(running, &o) })
 		return e, nil
 	case err := <-server.Err():
 		defer e.Close()
@@ -161,13 +162,25 @@ func (e *Embedded) whereabouts(o *EmbedOptions) string {
 	return " (" + strings.Join(list, ", ") + advice + ")"
 }
 
-// tend keeps the member within its quota, and taking requests, until it is closed.
-func (e *Embedded) tend(ctx context.Context, quota int64, logger zerolog.Logger) {
+// tend keeps the member within its quota, and taking requests, until it is closed. The returned context ends then.
+func (e *Embedded) tend(ctx context.Context, quota int64, logger zerolog.Logger) context.Context {
 	ctx, e.stop = context.WithCancel(ctx)
 	disk := func() (vfs.DiskUsage, error) { return vfs.Default.GetDiskUsage(e.server.Config().Dir) }
 	r, every := &quotaKeeper{server: e.server.Server, quota: float64(quota), disk: disk, logger: logger}, roomEvery
 	e.runs.Go(func() { r.keep(ctx, every) })
 	e.runs.Go(func() { e.followSnapshots(ctx) })
+	return ctx
+}
+
+// watchListeners calls o.Failed if a listener for clients ends before ctx does. etcd tells the cause of a failed accept only when it is closed.
+func (e *Embedded) watchListeners(ctx context.Context, o *EmbedOptions) {
+	select {
+	case err := <-e.server.Err():
+		if o.Failed != nil {
+			o.Failed(fmt.Errorf("the embedded etcd no longer accepts clients at %s (%w), as after a lack of memory for sockets: start the node again", o.ClientURL, err))
+		}
+	case <-ctx.Done():
+	}
 }
 
 // backlogMax is how many committed entries a member may have left to apply before etcd refuses its requests.
@@ -261,7 +274,7 @@ func (o *EmbedOptions) config() (*embed.Config, error) {
 	}
 	if t := o.TLS; t != nil {
 		if err := cmp.Or(pemfile.Unmarked(t.CertFile), pemfile.Unmarked(t.KeyFile), pemfile.Unmarked(t.CAFile)); err != nil {
-			return nil, fmt.Errorf("the embedded etcd cannot read %w", err)
+			return nil, fmt.Errorf("the embedded etcd cannot use its certificates: %w", err)
 		}
 		c.ClientTLSInfo.CertFile, c.ClientTLSInfo.KeyFile, c.ClientTLSInfo.TrustedCAFile = t.CertFile, t.KeyFile, t.CAFile
 		c.ClientTLSInfo.ClientCertAuth = true

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,10 +21,8 @@ import (
 
 // TestAFileSystemWithoutModes, as a folder is that a container shares with its host: the broker starts, and the tools work.
 func TestAFileSystemWithoutModes(t *testing.T) {
+	needStrace(t)
 	refusing := strings.Fields("strace -D -f -q -o /dev/null -e trace=/chmod -e inject=/chmod:error=EINVAL")
-	if out, err := exec.Command(refusing[0], append(refusing[1:], "true")...).CombinedOutput(); err != nil {
-		t.Skipf("strace cannot be used here: %v %s", err, out)
-	}
 	dir := t.TempDir()
 	p := launchCommand(t, dir, slices.Concat(refusing, []string{binary, "--data-dir", "d", "--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", ""}))
 	p.ready()

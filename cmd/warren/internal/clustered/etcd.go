@@ -220,7 +220,7 @@ func (n *Node) embed(ctx context.Context) error {
 			return err
 		}
 	}
-	n.Embed.Guard = sparing
+	n.Embed.Guard, n.Embed.Failed = sparing, n.Logs.Fatal
 	if n.TLS != nil {
 		n.Embed.TLS.Certificate = n.TLS.GetCertificate
 	}
