@@ -220,6 +220,7 @@ func (n *Node) embed(ctx context.Context) error {
 			return err
 		}
 	}
+	n.Embed.Joining = len(n.Grow) > 0 // even if a failed look at its data has skipped Grow: etcd would found a second cluster
 	n.Embed.Guard, n.Embed.Failed = sparing, n.Logs.Fatal
 	if n.TLS != nil {
 		n.Embed.TLS.Certificate = n.TLS.GetCertificate

@@ -79,3 +79,28 @@ func TestNoListenerEndsUnnoticed(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, said)
 	}
 }
+
+// TestAFailedLookAtItsDataFoundsNoSecondCluster: a node that is to join cannot tell at first whether it has data of etcd.
+func TestAFailedLookAtItsDataFoundsNoSecondCluster(t *testing.T) {
+	needStrace(t)
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 2)}
+	c.hold(2)
+	c.join(0)
+	c.begin(0)
+	c.nodes[0].ready()
+	_, err := c.nodes[0].channel().QueueDeclare("q", true, false, false, false, nil)
+	must(t, err)
+	c.join(1)
+	log := filepath.Join(c.dir, "n2", "etcd", "member", "wal")
+	c.enter = map[int][]string{1: {"strace", "-D", "-f", "-q", "-o", os.DevNull, "-P", log, "-e", "trace=/stat", "-e", "inject=/stat:error=EIO:when=1"}}
+	c.begin(1)
+	within(t, clusterPatience, "it is ready, or has ended", func() bool {
+		return strings.Contains(c.nodes[1].stdout.String(), "Server startup complete") || c.nodes[1].stderr.String() != ""
+	})
+	c.nodes[1].kill()
+	c.enter = nil
+	c.begin(1)
+	c.nodes[1].ready()
+	_, err = c.nodes[1].channel().QueueDeclarePassive("q", true, false, false, false, nil)
+	must(t, err)
+}
