@@ -32,7 +32,7 @@ type EmbedOptions struct {
 	ClientAddress, PeerAddress string
 	// Members is the initial cluster: "name=peer URL" of each initial member, separated by commas. Empty: only this member.
 	Members string
-	// Joining: the cluster exists already. A member without data then starts only if that expects it: see Grow.
+	// Joining: the cluster exists already, so a member without data never founds one. Grow has to add it first.
 	Joining bool
 	// Alone forces a new cluster of only this member, with its own data, whatever the others have. They must not return with their data.
 	Alone bool

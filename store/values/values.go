@@ -253,5 +253,5 @@ func (l *Log) syncDir() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// unlink removes a file that is not needed. Open finds one that stays, so a failure is only for the file system to report.
+// unlink removes a file that is not needed. If that fails, the store's FS logs it, and the file is found again after the next Open.
 func (l *Log) unlink(path string) { _ = l.FS.Remove(path) }
