@@ -75,6 +75,9 @@ func (w *writer) queueMustRetain(q *topology.Queue, held bool) bool {
 // attach asks the group to register a consumer. since is when the basic.consume arrived.
 func (w *writer) attach(o *writerChannel, c *consumer, wish *consumeRequest, since time.Time) {
 	if o.closed || c.noAck && w.stop.begun { // closed in the meantime, or about to be
+		if !o.closed && !wish.NoWait { // it ends like those before it; without an answer, the next one would be taken for its own
+			w.replyOn(o, &protocol.BasicConsumeOk{ConsumerTag: c.tag})
+		}
 		w.resume(o.channel)
 		w.dropConsumer(c)
 		return

@@ -228,3 +228,38 @@ func TestAClientThatIsSentAwayFindsItsConsumerGone(t *testing.T) {
 		})
 	}
 }
+
+// TestAStopSkipsNoAnswer: a client that sends requests without waiting matches the answers to them by their order.
+func TestAStopSkipsNoAnswer(t *testing.T) {
+	for _, request := range []protocol.Method{
+		&protocol.BasicConsume{Queue: "q", NoAck: true}, &protocol.BasicConsume{Queue: "q"},
+		&protocol.BasicGet{Queue: "q", NoAck: true}, &protocol.BasicGet{Queue: "q"},
+		&protocol.QueuePurge{Queue: "q"}, &protocol.QueueDelete{Queue: "q"}, &protocol.BasicRecover{Requeue: true},
+	} {
+		for _, late := range []bool{true, false} { // the request comes while the stop waits for another connection's consumer
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p, other := n.pipe(0), n.pipe(0)
+				p.fill("q", 0)
+				other.fill("other", 0)
+				other.send(1, &protocol.BasicConsume{Queue: "other", NoAck: late})
+				want[*protocol.BasicConsumeOk](other)
+				n.hold()
+				stop := func() { go n.env.Registry.Close(protocol.Errorf(protocol.CodeConnectionForced, "shutdown")) }
+				send := func() { p.send(1, request, &protocol.BasicQos{}) }
+				steps := []func(){send, stop, n.lift}
+				if late {
+					steps = []func(){stop, send, n.lift}
+				}
+				for _, step := range steps {
+					step()
+					synctest.Wait()
+				}
+				f, _ := p.frame()
+				if first, _ := protocol.SplitMethod(f.Payload); first == protocol.BasicQosOkID {
+					t.Errorf("%T%+v is not answered, but the request behind it is", request, request)
+				}
+			})
+		}
+	}
+}
