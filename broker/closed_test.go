@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -79,12 +80,48 @@ func TestCallsEndWithTheBroker(t *testing.T) {
 func TestAGroupThatDoesNotAnswerShowsNoEmptyPage(t *testing.T) {
 	b := start(t, func(c *broker.Config) { c.Definitions = []byte(`{"queues":[{"vhost":"/","name":"q","durable":true}]}`) })
 	within(t, "closing", closing(b))
-	for _, path := range []string{"/api/queues/%2F/q/messages", "/api/queues/%2F/q/deaths"} {
-		r, answer := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder()
-		r.RemoteAddr = "127.0.0.1:0"
-		r.SetBasicAuth(b.Operator())
-		if b.API().ServeHTTP(answer, r); answer.Code != http.StatusServiceUnavailable {
-			t.Errorf("%s: %d %s", path, answer.Code, answer.Body)
+	for _, request := range []string{"GET /api/queues/%2F/q/messages", "GET /api/queues/%2F/q/deaths"} {
+		if answer := askAsOperator(b, request, ""); answer.Code != http.StatusServiceUnavailable {
+			t.Errorf("%s: %d %s", request, answer.Code, answer.Body)
 		}
 	}
+}
+
+// TestRequestsAboutMessagesAtAStop get 503, on which a client can try another node. It would give up after 400 or 401.
+func TestRequestsAboutMessagesAtAStop(t *testing.T) {
+	for i := 0; i < 30 && !t.Failed(); i++ {
+		b := start(t, func(c *broker.Config) { c.Definitions = []byte(`{"queues":[{"vhost":"/","name":"q","durable":true}]}`) })
+		var callers, served sync.WaitGroup
+		for request, body := range map[string]string{
+			"DELETE /api/queues/%2F/q/contents":           "",
+			"POST /api/queues/%2F/q/get":                  `{"count":5,"encoding":"auto","ackmode":"ack_requeue_true"}`,
+			"POST /api/exchanges/%2F/amq.default/publish": `{"routing_key":"q","properties":{},"payload":"one","payload_encoding":"string"}`,
+		} {
+			served.Add(1)
+			callers.Go(func() {
+				answer := askAsOperator(b, request, body)
+				served.Done()
+				for late := time.Now().Add(patience); answer.Code/100 == 2 && time.Now().Before(late); {
+					answer = askAsOperator(b, request, body)
+				}
+				if answer.Code != http.StatusServiceUnavailable {
+					t.Errorf("%s: %d %s", request, answer.Code, answer.Body)
+				}
+			})
+		}
+		served.Wait()
+		within(t, "closing", closing(b))
+		callers.Wait()
+	}
+}
+
+// askAsOperator passes a request, "METHOD PATH", to the API's handler, which outlasts the listeners.
+func askAsOperator(b *broker.Broker, request, body string) *httptest.ResponseRecorder {
+	method, path, _ := strings.Cut(request, " ")
+	r, answer := httptest.NewRequest(method, path, strings.NewReader(body)), httptest.NewRecorder()
+	r.RemoteAddr = "127.0.0.1:0"
+	r.Header.Set("Content-Type", "application/json")
+	r.SetBasicAuth(b.Operator())
+	b.API().ServeHTTP(answer, r)
+	return answer
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -72,8 +73,8 @@ func (c *Conn) open(mechanism, response, vhost string) error {
 	}
 	c.size = frame
 	if _, err = c.Call(0, &protocol.ConnectionOpen{VirtualHost: vhost}); err != nil {
-		if _, refused := errors.AsType[*protocol.Error](err); refused {
-			return ErrVHost
+		if refusal, refused := errors.AsType[*protocol.Error](err); refused && refusal.Code != protocol.CodeConnectionForced {
+			return fmt.Errorf("%w: %s", ErrVHost, refusal.Text)
 		}
 		return err
 	}

@@ -102,8 +102,13 @@ var blanks = strings.NewReplacer(" ", "", "\t", "")
 
 var errRejected = api.BadRequest("rejected Unable to publish message. Check queue limits.")
 
+var errInterrupted = api.Unavailable("the broker is stopping, or the vhost or the user was deleted: the request may have taken effect")
+
 // onChannel converts a channel error to a bad request that includes the reply code, as RabbitMQ does.
 func onChannel(err error) error {
+	if closedByBroker(err) {
+		return errInterrupted
+	}
 	if refusal, is := errors.AsType[*protocol.Error](err); is && !topology.IsTransient(refusal) {
 		return api.BadRequest(refusal.Error())
 	}
@@ -140,7 +145,9 @@ func (q *request) onQueue(one *topology.Queue, o topology.Operation, do protocol
 		return nil, err
 	}
 	defer c.Close()
-	_, err = c.Call(1, do)
+	if _, err = c.Call(1, do); closedByBroker(err) {
+		return nil, errInterrupted
+	}
 	if refusal, is := errors.AsType[*protocol.Error](err); is {
 		return nil, api.Refused(refusal)
 	}

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -166,10 +167,19 @@ func (q *request) dial(vhost string) (*client.Conn, error) {
 	ticket, cancel := q.Authority.Ticket(q.Principal)
 	defer cancel()
 	c, err := client.Open(q.Dial(q.Peer()), "TICKET", ticket, vhost)
-	if errors.Is(err, client.ErrVHost) {
+	switch {
+	case errors.Is(err, client.ErrVHost):
 		return nil, api.ErrRefused
+	case closedByBroker(err):
+		return nil, api.Unavailable("the broker is stopping, or closes all connections: nothing was done")
 	}
 	return c, err
+}
+
+// closedByBroker reports whether the broker has ended its connection to itself, for no fault of the request.
+func closedByBroker(err error) bool {
+	refusal, refused := errors.AsType[*protocol.Error](err)
+	return refused && refusal.Code == protocol.CodeConnectionForced || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, io.EOF)
 }
 
 // dialAsClient is dial for publishing and getting. The connection counts toward no limit, but a limit of 0 is meant to block all access.
