@@ -12,9 +12,10 @@ import (
 // open parses a letter. In an encrypted vhost it is sealed again on publishing, because its headers change. If the keys are unavailable, it
 // waits in its outbox.
 func (f *Forwarder) open(from *queue.Origin, l *fetched, m *message.Message) (opened, waits bool) {
-	v := f.env.Catalog().VHost(from.VHost)
-	if from.Ended && keyIsGone(v, l.data) {
-		return false, false
+	c := f.env.Catalog()
+	v := c.VHost(from.VHost)
+	if (from.Ended || c.QueueByID(uint64(from.ID)) == nil) && keyIsGone(v, l.data) {
+		return false, !from.Ended // only the machine knows that the queue is deleted: the Catalog may be behind
 	}
 	p, err := f.pairs.Of(v)
 	if err != nil { // sealing.Keys.Watch logs it, once for all letters

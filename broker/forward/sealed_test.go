@@ -64,7 +64,7 @@ func TestLettersOfAClosedVHostWaitInSilence(t *testing.T) {
 	}
 }
 
-// TestLettersEndWithTheKeysOfTheirVHost, also if another one has its name by now.
+// TestLettersEndWithTheKeysOfTheirVHost, also if another one has its name by now. They wait until their queue has ended, and that is no error.
 func TestLettersEndWithTheKeysOfTheirVHost(t *testing.T) {
 	ctx := context.Background()
 	editor, master, l := sealedLetter(t)
@@ -75,8 +75,12 @@ func TestLettersEndWithTheKeysOfTheirVHost(t *testing.T) {
 		if _, err := editor.PutVHost(ctx, "v", func(r *topology.VHostRecord) { r.Encrypt = &encrypt }); err != nil {
 			t.Fatal(err)
 		}
-		if sent := forwarderOf(editor, master, &bytes.Buffer{}).publish(&queue.Origin{ID: 7, VHost: "v", Ended: true}, l); sent.refused {
-			t.Errorf("it is tried for ever; the new vhost is encrypted: %v", encrypt)
+		for _, ended := range []bool{false, true} {
+			var log bytes.Buffer
+			sent := forwarderOf(editor, master, &log).publish(&queue.Origin{ID: 7, VHost: "v", Ended: ended}, l)
+			if sent.refused == ended || log.Len() > 0 {
+				t.Errorf("the new vhost is encrypted: %v; the queue has ended: %v; %+v, and the log has %s", encrypt, ended, sent, &log)
+			}
 		}
 	}
 }
