@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/jsonline"
@@ -124,4 +126,43 @@ func askAsOperator(b *broker.Broker, request, body string) *httptest.ResponseRec
 	r.SetBasicAuth(b.Operator())
 	b.API().ServeHTTP(answer, r)
 	return answer
+}
+
+// TestAClosedBrokerIsFreed, whatever it had planned for later. Programs start another: after stop_app, or for each test.
+func TestAClosedBrokerIsFreed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, err := broker.Start(t.Context(), broker.Config{NoClients: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		const message = `{"routing_key":"q","properties":{"headers":{"x-delay":3600000}},"payload":"one","payload_encoding":"string"}`
+		for _, r := range [][2]string{
+			{"PUT /api/queues/%2F/q", `{"durable":true,"arguments":{"x-message-ttl":3600000,"x-expires":7200000}}`},
+			{"PUT /api/exchanges/%2F/recent", `{"type":"x-recent-history"}`},
+			{"PUT /api/exchanges/%2F/delayed", `{"type":"x-delayed-message","arguments":{"x-delayed-type":"fanout"}}`},
+			{"POST /api/bindings/%2F/e/delayed/q/q", `{}`},
+			{"POST /api/exchanges/%2F/delayed/publish", message},
+			{"POST /api/exchanges/%2F/recent/publish", message},
+			{"POST /api/bindings/%2F/e/recent/q/q", `{}`},
+			{"PUT /api/vhost-limits/%2F/max-deliver-rate", `{"value":1}`},
+			{"POST /api/queues/%2F/q/get", `{"count":1,"encoding":"auto","ackmode":"ack_requeue_true"}`},
+			{"POST /api/queues/%2F/q/moves", `{"to":"origin"}`},
+		} {
+			if answer := askAsOperator(b, r[0], r[1]); answer.Code/100 != 2 {
+				t.Fatalf("%s: %d %s", r[0], answer.Code, answer.Body)
+			}
+		}
+		closed := weak.Make(b)
+		if err := b.Close(); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Sleep(50 * time.Second) // past the deadlines of the API's connections: until then the runtime may keep stopped timers
+		synctest.Sleep(time.Second)      // it drops them when another is set
+		for range 3 {                    // pools take two
+			runtime.GC()
+		}
+		if closed.Value() != nil {
+			t.Error("something still refers to the broker")
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"time"
+	"weak"
 
 	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/forward"
@@ -70,7 +71,7 @@ func (b *Broker) replayOnce(of *group.Group, s *queue.Set, x *topology.Exchange,
 	}
 	ctx, end := context.WithCancelCause(b.running)
 	g.replayed.Store(key, ctx)
-	time.AfterFunc(replayedTime, func() { g.replayed.Delete(key) })
+	g.forgetReplayLater(key)
 	marks := forward.Marks{Flags: flags}
 	if !g.links.Stays(x.Memory.Group) {
 		marks.Producer = key.producer()
@@ -79,6 +80,16 @@ func (b *Broker) replayOnce(of *group.Group, s *queue.Set, x *topology.Exchange,
 	forward.Replay(g.env, of, s, x, e, marks, d.door)
 	context.AfterFunc(ctx, leave)
 	behindAll(d.door, d.door.Visited(), func() { end(nil) })
+}
+
+// forgetReplayLater forgets a replay after replayedTime. Its timer does not keep a closed broker in memory.
+func (g *groups) forgetReplayLater(key replayKey) {
+	replayed := weak.Make(&g.replayed)
+	time.AfterFunc(replayedTime, func() {
+		if all := replayed.Value(); all != nil {
+			all.Delete(key)
+		}
+	})
 }
 
 // afterReplay calls do when the queues have a replay that this node has begun, and at once if it has not begun it.
